@@ -226,13 +226,13 @@ def _foot_html(report: Answer) -> str:
 def _pending_grid(reply: Reply[Any], placed: Placed) -> Grid:
     """Build a table that counts the Pending and rejected pods of *reply* by cause. It began with *placed*."""
     result, start = reply.answer, reply._report.beginning or reply.answer.beginning
-    pods = [(pod["workload"], brief_text(pod["diagnosis"])) for pod in start.pending.typed_rows()]
+    pods = [(pod.workload, brief_text(pod.diagnosis)) for pod in start.pending.records()]
     if len(start.refused):
         events = placed.state.events
         denials = {event.name: brief_text(explain_denial(event.denial)) for event in events if event.denial}
-        for rejected in start.refused.rows():
-            workload = rejected["workload"]
-            pods += [(workload, denials.get(workload, rejected["why"]))] * rejected["missing"]
+        for rejected in start.refused.records():
+            workload = rejected.workload
+            pods += [(workload, denials.get(workload, str(rejected.why)))] * rejected.missing
     if isinstance(result, LossAnswer):
         pending = (pod for pod in result.pods.typed_rows() if pod["outcome"] == "Pending")
         for pod in pending:

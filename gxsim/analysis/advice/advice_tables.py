@@ -4,12 +4,12 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from math import inf
-from typing import Any
+from typing import Annotated
 
 from gxsim.analysis.advice.lazy_fixes import LazyFixes
 from gxsim.analysis.base.change import format_options
 from gxsim.analysis.base.fix_table import Fix, Label, list_fixes, select_fixes
-from gxsim.analysis.outage.impact import IMPACTS, ImpactClass
+from gxsim.analysis.outage.impact import ImpactClass
 from gxsim.analysis.outage.impact_classes import ImpactClassifier, get_classifier
 from gxsim.analysis.outage.observed_run import ObservedRun
 from gxsim.analysis.outage.outages import WORKLOAD, OutageSubject, RunSubjects
@@ -17,7 +17,8 @@ from gxsim.analysis.outage.simulated_failure import PERMANENT_FAILURE_HORIZON_S
 from gxsim.analysis.remediation.fixes import Objection, ObjectionCode
 from gxsim.analysis.remediation.recovery_actions import (
     RECOVERY_ACTIONS,
-    SUBJECT_COLUMNS,
+    OutageObject,
+    OutageObjectKind,
     find_failed_hosts,
     is_stranded,
     recovery_actions_table,
@@ -28,35 +29,35 @@ from gxsim.analysis.targets.applications import Applications
 from gxsim.analysis.targets.importance import Importance
 from gxsim.loader.case import Case
 from gxsim.model.base.object_ref import ObjectRef
-from gxsim.model.base.table import Column, Joined, Table, TableSchema
+from gxsim.model.base.table import Joined, Row, Table, TableSchema
 from gxsim.model.k8s.names import is_in_namespace
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.propagation import FAILS
 from gxsim.util.progress import SIMULATE, step
 
 RECOVERY_COST = 40  # in runs; far more than they take, since the default output omits those of a simulated failure
-ADVICE = TableSchema(
-    "advice",
-    "For each outage, its row of the table fixes",
-    (
-        *SUBJECT_COLUMNS,
-        Column("is_tried", bool, "Whether the change was simulated; --advise does so for all outages"),
-        Column("workload", str, "The workload to change; empty if there is none"),
-        Column("change", str, "The fix, only proposed unless is_tried; empty if there is none"),
-        Column("none_s", float, "Downtime; inf if permanent"),
-        Column("none_with_change_s", float, "Downtime with the fix; inf if permanent; empty if none was simulated"),
-        Column("options", str, "The options that simulate the fix"),
-        Column("caveat", str, "What the fix assumes, or the root cause whose fix is needed"),
-        Column("tried", str, "The change that failed in a simulation, and why"),
-        Column(
-            "lost_before",
-            str,
-            "For an outage in the snapshot, the failed nodes; empty if the simulated faults cause it",
-        ),
-        IMPACTS["impact_class"],
-    ),
-    given_by=("gxsim lose", "gxsim run", "gxsim drain", "gxsim paths"),
-)
+
+
+class AdviceRow(Row, frozen=True):
+    """For each outage, its row of the table fixes."""
+
+    object: OutageObject
+    kind: OutageObjectKind
+    is_tried: Annotated[bool, "Whether the change was simulated; --advise does so for all outages"]
+    workload: Annotated[str, "The workload to change; empty if there is none"]
+    change: Annotated[str, "The fix, only proposed unless is_tried; empty if there is none"]
+    none_s: Annotated[float, "Downtime; inf if permanent"]
+    none_with_change_s: Annotated[float | None, "Downtime with the fix; inf if permanent; empty if none was simulated"]
+    options: Annotated[str, "The options that simulate the fix"]
+    caveat: Annotated[str, "What the fix assumes, or the root cause whose fix is needed"]
+    tried: Annotated[str, "The change that failed in a simulation, and why"]
+    lost_before: Annotated[
+        Joined, "For an outage in the snapshot, the failed nodes; empty if the simulated faults cause it"
+    ]
+    impact_class: Annotated[ImpactClass, "critical, ordinary or background"]
+
+
+ADVICE = TableSchema.of(AdviceRow, "advice", given_by=("gxsim lose", "gxsim run", "gxsim drain", "gxsim paths"))
 
 
 @dataclass(frozen=True, kw_only=True, eq=False)
@@ -96,9 +97,9 @@ class AdviceTables(Mapping[str, Table]):
     _cache: dict[str, Table] = field(default_factory=dict, init=False)
 
     def __getitem__(self, name: str) -> Table:
-        schema = {ADVICE.name: ADVICE, RECOVERY_ACTIONS.name: RECOVERY_ACTIONS}[name]
+        schema = dict[str, TableSchema]({ADVICE.name: ADVICE, RECOVERY_ACTIONS.name: RECOVERY_ACTIONS})[name]
         if not self._subjects:
-            return schema.table(())
+            return schema.build(())
         return self._cache[name] if name in self._cache else schema.deferred(lambda: self._build(name))
 
     def _build(self, name: str) -> Table:
@@ -155,33 +156,33 @@ class AdviceTables(Mapping[str, Table]):
         """Return a budget for one table, so that its content does not depend on the order of access."""
         return WorkBudget(inf if self.advise else self.budget.remaining)
 
-    def _advice(self) -> Table:
+    def _advice(self) -> Table[AdviceRow]:
         fixes, roots = list_fixes(self.fixes.table), self._outages.find_root_causes(self._subjects)
         subjects = _sort_outages(self._outages, self._subjects, self._classifier, is_upgrade=self.is_upgrade)
         rows = (self._build_row(item, select_fixes(fixes, [item.name]), roots.get(item)) for item in subjects)
-        return ADVICE.table(rows)
+        return ADVICE.build(rows)
 
-    def _build_row(self, subject: OutageSubject, fixes: Sequence[Fix], root: OutageSubject | None) -> dict[str, Any]:
+    def _build_row(self, subject: OutageSubject, fixes: Sequence[Fix], root: OutageSubject | None) -> AdviceRow:
         outages = self._outages
         failed = [fix.text for fix in fixes if fix.label is Label.NO_FIX]
         fix = next((fix for fix in fixes if fix.label is not Label.NO_FIX), Fix(Label.NO_FIX, ""))
         downtimes_s = [item.after or 0.0 for item in fix.findings if item.measure.column]
         hosts = () if outages.was_up_before(subject) else sorted(find_failed_hosts(outages, subject))
         dependency = [str(Objection(ObjectionCode.DEPENDENT, root.name))] if root else []
-        return {
-            "object": subject.name,
-            "kind": subject.kind,
-            "is_tried": fix.label is Label.FIX or bool(failed),
-            "workload": next((f"{namespace}/{name}" for _, namespace, name in outages.workloads(subject)), ""),
-            "change": str(fix),
-            "none_s": outages.downtime_s[subject],
-            "none_with_change_s": max(downtimes_s, default=0.0) if fix.label is Label.FIX else None,
-            "options": format_options(fix.changes),
-            "caveat": "; ".join([*fix.assumes, *dependency]),
-            "tried": " ".join(failed),
-            "lost_before": Joined(tuple(map(outages.state.node_name, hosts))),
-            "impact_class": outages.impact_class(subject, self._classifier),
-        }
+        return AdviceRow(
+            object=subject.name,
+            kind=subject.kind,
+            is_tried=fix.label is Label.FIX or bool(failed),
+            workload=next((f"{namespace}/{name}" for _, namespace, name in outages.workloads(subject)), ""),
+            change=str(fix),
+            none_s=outages.downtime_s[subject],
+            none_with_change_s=max(downtimes_s, default=0.0) if fix.label is Label.FIX else None,
+            options=format_options(fix.changes),
+            caveat="; ".join([*fix.assumes, *dependency]),
+            tried=" ".join(failed),
+            lost_before=Joined(tuple(map(outages.state.node_name, hosts))),
+            impact_class=outages.impact_class(subject, self._classifier),
+        )
 
     def _recovery_actions(self) -> Table:
         """Build the table ``recovery_actions``.

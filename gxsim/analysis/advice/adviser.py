@@ -14,7 +14,7 @@ from gxsim.analysis.base.fix_locations import FixLocation, find_fix_location
 from gxsim.analysis.base.fix_table import Fix
 from gxsim.analysis.outage.effects import FailedConnections
 from gxsim.analysis.outage.impact import Impact
-from gxsim.analysis.outage.races import Outcome
+from gxsim.analysis.outage.races import Outcome, RaceRow
 from gxsim.analysis.remediation.causes import Preempted, Unavailability
 from gxsim.analysis.remediation.chooser import (
     RemedyChooser,
@@ -306,12 +306,12 @@ def propose_for_impact(impact: Impact) -> Proposal | None:
     return propose_for_effect(impact) or propose_for_question(impact)
 
 
-def propose_for_races(races: Table) -> list[Proposal]:
+def propose_for_races(races: Table[RaceRow]) -> list[Proposal]:
     """Return the proposals for the Services that go down in some orders of scheduling, but not in the one shown."""
     services: dict[Preemptor | None, list[str]] = {}
-    for race in races.typed_rows():
-        if race["outcome"] == Outcome.GOES_DOWN and not race["value"]:
-            services.setdefault(race["preempted_by"] or None, []).append(race["object"])
+    for race in races.records():
+        if race.outcome == Outcome.GOES_DOWN and not race.value:
+            services.setdefault(race.preempted_by or None, []).append(race.object)
     return [propose_for_preemption(Preempted(listed(names, 2), by)) for by, names in services.items()]
 
 

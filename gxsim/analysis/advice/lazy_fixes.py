@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from functools import cached_property
 
 from gxsim.analysis.advice.try_fix import TrialBudget
-from gxsim.analysis.base.fix_table import Fix, defer_fixes
+from gxsim.analysis.base.fix_table import Fix, FixRow, defer_fixes
 from gxsim.model.base.table import Table
 
 
@@ -20,7 +20,7 @@ class LazyFixes:
     advise: bool | None = None
 
     @cached_property
-    def table(self) -> Table:
+    def table(self) -> Table[FixRow]:
         """The table ``fixes``."""
         budgets = {True: TrialBudget.unlimited(), False: TrialBudget(0, 0), None: None}
         return defer_fixes(lambda: self.find(budgets[self.advise]) if self.find else ())

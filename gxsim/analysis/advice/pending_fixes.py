@@ -16,7 +16,7 @@ from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.propose import propose_fix
 from gxsim.analysis.remediation.unblock import Unblocker, WorkloadUnblocker, can_use_new_node
 from gxsim.analysis.targets.assessment import Assessment
-from gxsim.analysis.targets.root_causes import root_causes_table
+from gxsim.analysis.targets.root_causes import RootCauseRow, root_causes_table
 from gxsim.kube.state import READY, ClusterState, pod_workload_key
 from gxsim.kube.state.volume_nodes import pinning_volumes
 from gxsim.loader.case import Case
@@ -60,7 +60,7 @@ def propose_for_bound_pod(shortage: PendingPods, model: Model) -> Proposal | Non
     return propose_fix(cause._replace(volumes=pinning_volumes(state, pod, with_new=True)), state, model)
 
 
-def root_causes_with_fixes(assessment: Assessment | None, event: Unavailability | None = None) -> Table:
+def root_causes_with_fixes(assessment: Assessment | None, event: Unavailability | None = None) -> Table[RootCauseRow]:
     """Build the table ``root_causes``, with a remedy for the causes whose pods fit on no node.
 
     *event* is the one failure that *assessment* judges, if it is not a sweep.

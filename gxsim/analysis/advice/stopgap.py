@@ -53,16 +53,16 @@ class Stopgap(NamedTuple):
 def find_recovery(tables: Mapping[str, Table], cause: RootCause) -> Fix | None:
     """Return the best of the ``recovery_actions`` in *tables* for *cause*, if the snapshot shows it under way."""
     names = {str(cause.object), *(judgement.impact.name for judgement in cause.own)}
-    for action in tables[RECOVERY_ACTIONS.name].typed_rows():
-        if action["is_best"] and action["is_under_way"] and action["object"] in names:
-            step = RECOVERY_REMEDIES[action["action"]].action
-            sentences = [step.format(name=action["object"], nodes=listed(action["nodes"].items)), *action["risk"].items]
+    for action in RECOVERY_ACTIONS.read(tables):
+        if action.is_best and action.is_under_way and action.object in names:
+            step = RECOVERY_REMEDIES[action.action].action
+            sentences = [step.format(name=action.object, nodes=listed(action.nodes.items)), *action.risk.items]
             return Fix(
                 Label.TO_DO,
                 " ".join(f"{sentence[0].upper()}{sentence[1:]}." for sentence in sentences),
-                commands=_as_commands(action["commands"].commands),
-                safeguard=_as_commands(action["commands"].safeguard),
-                is_destructive=action["commands"].is_destructive,
+                commands=_as_commands(action.commands.commands),
+                safeguard=_as_commands(action.commands.safeguard),
+                is_destructive=action.commands.is_destructive,
             )
     return None
 

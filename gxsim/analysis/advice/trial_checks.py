@@ -227,7 +227,7 @@ class ClusterChecks:
     def _check_preemption(self) -> Setback | None:
         revision = self._changed.revision
         steps = revision.since(self._old.origin) or [revision]
-        victims = {str(row["workload"].ref) for step in steps for row in step.rolled_out.preempted}
+        victims = {str(row.workload.ref) for step in steps for row in step.rolled_out.preempted}
         victims &= set(self._new.list_displaced(self._old)) - self._workloads - _find_placeholders(self._old)
         if not victims:
             return None

@@ -491,5 +491,4 @@ def _has_gain(value: MeasuredFinding) -> bool:
 
 
 def _list_permanent(reply: TrialReply) -> set[str]:
-    rows = reply.tables[ROOT_CAUSES.name].rows() if ROOT_CAUSES.name in reply.tables else ()
-    return {row["object"] for row in rows if row["permanent"]}
+    return {str(cause.object) for cause in ROOT_CAUSES.read(reply.tables) if cause.permanent}

@@ -4,7 +4,7 @@ import shlex
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
-from typing import Any, NamedTuple
+from typing import Annotated, Any, NamedTuple
 
 from gxsim.analysis.base.change import Change, format_options
 from gxsim.analysis.base.fix_locations import FixLocation
@@ -12,39 +12,9 @@ from gxsim.analysis.base.patch import Patch
 from gxsim.analysis.base.stage import MigrationStage
 from gxsim.analysis.base.step_names import name_steps
 from gxsim.model.base.object_ref import ObjectRef
-from gxsim.model.base.table import Column, Table, TableSchema, TypedCell
+from gxsim.model.base.table import Row, Table, TableSchema, TypedCell
 from gxsim.util.sentences import Command, Sentence, join_sentences
 
-FIXES = TableSchema(
-    "fixes",
-    "One fix, and one finding that it is for. The findings that share a fix share its number",
-    (
-        Column("fix", int, "Number of the fix"),
-        Column("label", str, "Fix (tried, and it helps), To do (not simulated), Needs (missing input) or No fix"),
-        Column("text", str, "What the screen prints after the label"),
-        Column("note", str, "Further remarks, such as the version that was checked; a full screen leaves them to -v"),
-        Column("options", str, "The change options that make the fix, quoted for the shell"),
-        Column("measure", str, "TABLE.COLUMN of this result for its largest value, or TABLE for the number of rows"),
-        Column("where", str, "COLUMN=VALUE pairs that select the rows of the finding, quoted for the shell"),
-        Column("before", float, "The measure without the options; inf for a permanent outage"),
-        Column("after", float, "The measure with the options; empty if they were not tried"),
-        Column("steps", tuple, "The names of the steps of the plan that make a tried fix, with those that they need"),
-    ),
-    given_by=(
-        "gxsim survive",
-        "gxsim advise",
-        "gxsim availability",
-        "gxsim check",
-        "gxsim diff",
-        "gxsim drain",
-        "gxsim forecast",
-        "gxsim headroom",
-        "gxsim lose",
-        "gxsim run",
-        "gxsim size",
-        "gxsim whatif",
-    ),
-)
 MISSING_INPUT = "missing input"  # the subject of the rows that are for no finding
 
 
@@ -226,22 +196,57 @@ class Fix(TypedCell):
         return join_sentences([self.text, self.note])
 
 
+class FixRow(Row, frozen=True):
+    """One fix, and one finding that it is for. The findings that share a fix share its number."""
+
+    fix: Annotated[int, "Number of the fix"]
+    label: Annotated[str, "Fix (tried, and it helps), To do (not simulated), Needs (missing input) or No fix"]
+    text: Annotated[Fix, "What the screen prints after the label"]
+    note: Annotated[str, "Further remarks, such as the version that was checked; a full screen leaves them to -v"]
+    options: Annotated[str, "The change options that make the fix, quoted for the shell"]
+    measure: Annotated[str, "TABLE.COLUMN of this result for its largest value, or TABLE for the number of rows"]
+    where: Annotated[str, "COLUMN=VALUE pairs that select the rows of the finding, quoted for the shell"]
+    before: Annotated[float | None, "The measure without the options; inf for a permanent outage"]
+    after: Annotated[float | None, "The measure with the options; empty if they were not tried"]
+    steps: Annotated[tuple, "The names of the steps of the plan that make a tried fix, with those that they need"]
+
+
+FIXES = TableSchema.of(
+    FixRow,
+    "fixes",
+    given_by=(
+        "gxsim survive",
+        "gxsim advise",
+        "gxsim availability",
+        "gxsim check",
+        "gxsim diff",
+        "gxsim drain",
+        "gxsim forecast",
+        "gxsim headroom",
+        "gxsim lose",
+        "gxsim run",
+        "gxsim size",
+        "gxsim whatif",
+    ),
+)
+
+
 def build_need(text: str) -> Fix:
     """Return a row that asks for missing input."""
     return Fix(Label.NEEDS, text, (MISSING_INPUT,))
 
 
-def tabulate_fixes(fixes: Iterable[Fix]) -> Table:
+def tabulate_fixes(fixes: Iterable[Fix]) -> Table[FixRow]:
     """Build the table ``fixes``. They are numbered in their order."""
     rows = []
     for number, fix in enumerate(dict.fromkeys(fixes), 1):
-        shared: dict[str, object] = {"fix": number, "label": str(fix.label), "text": fix, "note": fix.note}
-        shared["options"] = format_options(fix.changes)
-        shared["steps"] = _name_steps(fix)
+        options, steps = format_options(fix.changes), _name_steps(fix)
         for measure, before, after in fix.findings or [MeasuredFinding(Measure(""), None)]:
             where = shlex.join(f"{column}={value}" for column, value in measure.where)
-            rows.append(shared | {"measure": measure.name, "where": where, "before": before, "after": after})
-    return FIXES.table(rows)
+            rows.append(
+                FixRow(number, str(fix.label), fix, fix.note, options, measure.name, where, before, after, steps)
+            )
+    return FIXES.build(rows)
 
 
 def _name_steps(fix: Fix) -> tuple[str, ...]:
@@ -250,17 +255,17 @@ def _name_steps(fix: Fix) -> tuple[str, ...]:
     return name_steps(fix.changes, fix.stages) if fix.label is Label.FIX else ()
 
 
-def defer_fixes(find: Callable[[], Iterable[Fix]]) -> Table:
+def defer_fixes(find: Callable[[], Iterable[Fix]]) -> Table[FixRow]:
     """Return a table ``fixes`` that calls *find* when it is first read, so that a mere verdict runs no trial."""
     return FIXES.deferred(lambda: tabulate_fixes(find()))
 
 
-def list_fixes(table: Table) -> list[Fix]:
+def list_fixes(table: Table[FixRow]) -> list[Fix]:
     """Return the fixes in *table*, each once."""
-    return list({row["fix"]: row["text"] for row in table.typed_rows()}.values())
+    return list({row.fix: row.text for row in table.records()}.values())
 
 
-def list_finding_fixes(table: Table) -> list[Fix]:
+def list_finding_fixes(table: Table[FixRow]) -> list[Fix]:
     """Return the fixes in *table* that are for a finding, and not for a gap in the input."""
     return [fix for fix in list_fixes(table) if MISSING_INPUT not in fix.subjects]
 

@@ -106,7 +106,7 @@ def summarise_without_nodes(placed: Placed, namespace: str = "") -> InputSummary
     notes = [note for note in summary.notes if STORAGE_CLASS not in note.missing]
     summary = replace(
         summary,
-        pending=PENDING_PODS.table(()),
+        pending=PENDING_PODS.build(()),
         without_nodes=len(summary.pending),
         unready_services=(),
         notes=(NO_NODES, *notes),

@@ -7,7 +7,7 @@ from typing import Any
 import numpy as np
 
 from gxsim.analysis.buying.trial_nodes import create_pods
-from gxsim.analysis.inputs.input_summary import REJECTED_PODS, InputSummary, rejected_pods_table
+from gxsim.analysis.inputs.input_summary import REJECTED_PODS, InputSummary, RejectedPodsRow, rejected_pods_table
 from gxsim.analysis.placement.required_quotas import RequiredQuotas, find_rejected_owners, find_required_quotas
 from gxsim.analysis.state.initial_state import build_unscheduled_state
 from gxsim.kube.apiserver.admission_context import object_name, object_namespace
@@ -26,19 +26,19 @@ class RaisedQuotas:
 
     case: Case
     limits: RequiredQuotas
-    rejected: Table
+    rejected: Table[RejectedPodsRow]
 
     def restore_rejections(self, summary: InputSummary) -> InputSummary:
         """Return *summary*, which describes ``case``, with the pods that are rejected until the quotas are raised."""
-        rows = {row["workload"]: row for row in (*summary.refused.typed_rows(), *self.rejected.typed_rows())}
-        return replace(summary, refused=REJECTED_PODS.table(rows.values()))
+        rows = {row.workload: row for row in (*summary.refused.records(), *self.rejected.records())}
+        return replace(summary, refused=REJECTED_PODS.build(rows.values()))
 
 
 def raise_rejecting_quotas(case: Case) -> RaisedQuotas:
     """Give the quotas of *case* the limits that admit all pods which they reject, and add those pods."""
     state = build_unscheduled_state(case) if case.cluster.quotas else None
     if state is None or not (limits := find_required_quotas(state)):
-        return RaisedQuotas(case, {}, REJECTED_PODS.table(()))
+        return RaisedQuotas(case, {}, REJECTED_PODS.build(()))
     quotas = tuple(_set_limits(manifest, limits) for manifest in case.cluster.quotas)
     documents = []  # Later edits, such as the removal of a node, start from these.
     for document in case.objects:

@@ -2,34 +2,36 @@
 
 from collections import Counter, defaultdict
 from collections.abc import Iterator
+from typing import Annotated
 
 from gxsim.analysis.placement.place import Placed
 from gxsim.kube.state import NO_OWNER, PENDING, pod_workload_key, pod_workload_kind
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 
 PENDING_LABEL = "Pending"
 GIVEN_BY = ("gxsim diff", "gxsim whatif")
-MOVES = TableSchema(
-    "moves",
-    "Pods that are moved, created or deleted",
-    (
-        Column("workload", str, "Namespace and name of the workload"),
-        Column("kind", str, "Kind of the workload"),
-        Column("pod", str, "Name of the pod; empty where pods are interchangeable"),
-        Column("old", str, "Node in the old placement, or Pending; empty: the pod is created", "From"),
-        Column("new", str, "Node in the new placement, or Pending; empty: the pod is deleted", "To"),
-        Column("pods", int, "Number of such pods", "Pods"),
-    ),
-    GIVEN_BY,
-)
 
 
-def count_newly_pending(moves: Table) -> int:
+class MoveRow(Row, frozen=True):
+    """Pods that are moved, created or deleted."""
+
+    workload: Annotated[str, "Namespace and name of the workload"]
+    kind: Annotated[str, "Kind of the workload"]
+    pod: Annotated[str, "Name of the pod; empty where pods are interchangeable"]
+    old: Annotated[str, "Node in the old placement, or Pending; empty: the pod is created", "From"]
+    new: Annotated[str, "Node in the new placement, or Pending; empty: the pod is deleted", "To"]
+    pods: Annotated[int, "Number of such pods", "Pods"]
+
+
+MOVES = TableSchema.of(MoveRow, "moves", given_by=GIVEN_BY)
+
+
+def count_newly_pending(moves: Table[MoveRow]) -> int:
     """Count the pods in the table *moves* that became Pending."""
-    return sum(row["pods"] for row in moves.rows() if row["new"] == PENDING_LABEL)
+    return sum(row.pods for row in moves.records() if row.new == PENDING_LABEL)
 
 
-def build_moves_table(old: Placed, new: Placed) -> Table:
+def build_moves_table(old: Placed, new: Placed) -> Table[MoveRow]:
     """Build the ``moves`` table: the pods that are moved, created or deleted between *old* and *new*."""
     before, after = _group_pod_nodes(old), _group_pod_nodes(new)
     for owner in new.state.owners:  # A manifest may take over a ReplicaSet whose controller the snapshot lacks.
@@ -40,8 +42,8 @@ def build_moves_table(old: Placed, new: Placed) -> Table:
     for workload, kind, pod in sorted(key for key in {*before, *after} if before.get(key) != after.get(key)):
         old_counts, new_counts = (Counter(side.get((workload, kind, pod), ())) for side in (before, after))
         for (source, target), pods in sorted(Counter(_pair_nodes(old_counts, new_counts)).items()):
-            rows.append({"workload": workload, "kind": kind, "pod": pod, "old": source, "new": target, "pods": pods})
-    return MOVES.table(rows)
+            rows.append(MoveRow(workload=workload, kind=kind, pod=pod, old=source, new=target, pods=pods))
+    return MOVES.build(rows)
 
 
 def _group_pod_nodes(placed: Placed) -> dict[tuple[str, str, str], list[str]]:

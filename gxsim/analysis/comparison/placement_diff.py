@@ -2,11 +2,13 @@
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any, Self
+from typing import Annotated, Any, Self
+
+from msgspec import structs
 
 from gxsim.analysis.after.final_state import FinalState
 from gxsim.analysis.base.result import CommandResult
-from gxsim.analysis.comparison.moves import GIVEN_BY, build_moves_table, count_newly_pending
+from gxsim.analysis.comparison.moves import GIVEN_BY, MoveRow, build_moves_table, count_newly_pending
 from gxsim.analysis.drain.node_removal import list_drain_obstacles, list_drifted_nodes
 from gxsim.analysis.edits.rollout_result import RolloutResult
 from gxsim.analysis.edits.rollouts import (
@@ -20,6 +22,15 @@ from gxsim.analysis.edits.rollouts import (
     REFUSED_UPDATES,
     STILL_WAITING,
     UNREADY_ROLLOUTS,
+    DrainGapRow,
+    DrainObstacleRow,
+    DriftedNodeRow,
+    HeldRolloutRow,
+    InterruptedServiceRow,
+    PreemptedRow,
+    RefusedUpdateRow,
+    StillWaitingRow,
+    UnreadyRolloutRow,
     build_interrupted_rows,
     build_still_waiting_rows,
     loses_control_plane,
@@ -37,7 +48,7 @@ from gxsim.analysis.placement.replacement_admission import (
 )
 from gxsim.loader.apply.immutable_fields import RejectedUpdate
 from gxsim.model.base.notes import ASSUMED, Note
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Column, Row, Table, TableSchema
 from gxsim.model.k8s.names import namespace_in
 from gxsim.simulation.results.node_pools import NEW_NODES, POOL_REFUSALS, NewNodeRow, PoolRefusalRow
 
@@ -54,16 +65,17 @@ NODES_BEFORE_AND_AFTER = TableSchema(
     ),
     GIVEN_BY,
 )
-SURVIVAL_BEFORE_AND_AFTER = TableSchema(
-    "survival",
-    "Pods that no other node could take if this node failed, not counting pods tied to it, as by a local volume",
-    (
-        Column("node_lost", str, "Node that fails"),
-        Column("old_pending", int, "Pods that are Pending then, in the old placement; empty: no such node"),
-        Column("new_pending", int, "Pods that are Pending then, in the new placement; empty: no such node"),
-    ),
-    GIVEN_BY,
-)
+
+
+class SurvivalChangeRow(Row, frozen=True):
+    """Pods that no other node could take if this node failed, not counting pods tied to it, as by a local volume."""
+
+    node_lost: Annotated[str, "Node that fails"]
+    old_pending: Annotated[int | None, "Pods that are Pending then, in the old placement; empty: no such node"]
+    new_pending: Annotated[int | None, "Pods that are Pending then, in the new placement; empty: no such node"]
+
+
+SURVIVAL_BEFORE_AND_AFTER = TableSchema.of(SurvivalChangeRow, "survival", given_by=GIVEN_BY)
 OBJECT_COLUMNS = {  # for each table of a Difference that lists objects, the column with their names
     **dict.fromkeys(("moves", "unready_rollouts", "held_rollouts", "preempted"), "workload"),
     **dict.fromkeys(("refused_replacements", "still_waiting"), "workload"),
@@ -107,23 +119,23 @@ class Difference(CommandResult):
         Whether any pod was replaced, created or deleted.
     """
 
-    moves: Table
+    moves: Table[MoveRow]
     nodes: Table
-    survival: Table
-    refused_updates: Table
-    unready_rollouts: Table
-    held_rollouts: Table
-    preempted: Table
-    interrupted_services: Table
-    drain_obstacles: Table
-    drain_gaps: Table
+    survival: Table[SurvivalChangeRow]
+    refused_updates: Table[RefusedUpdateRow]
+    unready_rollouts: Table[UnreadyRolloutRow]
+    held_rollouts: Table[HeldRolloutRow]
+    preempted: Table[PreemptedRow]
+    interrupted_services: Table[InterruptedServiceRow]
+    drain_obstacles: Table[DrainObstacleRow]
+    drain_gaps: Table[DrainGapRow]
     refused_replacements: Table[RejectedReplacementRow] = field(default_factory=lambda: REFUSED_REPLACEMENTS.build(()))
-    still_waiting: Table = field(default_factory=lambda: STILL_WAITING.table(()))
+    still_waiting: Table[StillWaitingRow] = field(default_factory=lambda: STILL_WAITING.build(()))
     cost: Table[CostRow] = field(default_factory=lambda: COST.build(()))
     final_state: FinalState = field(repr=False, compare=False)
     new_nodes: Table[NewNodeRow] | None = None
     pool_refusals: Table[PoolRefusalRow] | None = None
-    drifted_nodes: Table | None = None
+    drifted_nodes: Table[DriftedNodeRow] | None = None
     rolled_out: bool = False
     loses_control_plane: bool = False
     beginning: InputSummary | None = None
@@ -137,14 +149,19 @@ class Difference(CommandResult):
         return [Note(category=ASSUMED, subject=subject, reason=reason, first=True) for subject in subjects]
 
     @property
-    def down_services(self) -> Table:
+    def down_services(self) -> Table[InterruptedServiceRow]:
         """The rows of ``interrupted_services`` that are certain outages."""
-        return self.interrupted_services.where(lambda row: row["effect"] == Effect.DOWN)
+        return self.interrupted_services.keep(lambda row: row.effect == Effect.DOWN)
+
+    @property
+    def outages(self) -> list[DrainGapRow | InterruptedServiceRow]:
+        """The rows of ``drain_gaps`` and ``down_services``."""
+        return [*self.drain_gaps.records(), *self.down_services.records()]
 
     @property
     def unprobed_services(self) -> list[str]:
         """The Services whose requests may reach a new pod before it listens."""
-        return [row["service"] for row in self.interrupted_services.rows() if row["risk"] == NO_READINESS_PROBE]
+        return [row.service for row in self.interrupted_services.records() if row.risk == NO_READINESS_PROBE]
 
     @property
     def newly_pending(self) -> int:
@@ -154,7 +171,7 @@ class Difference(CommandResult):
     @property
     def fails(self) -> bool:
         """Whether the change is rejected, leaves pods unready, or takes down a Service or the control plane."""
-        problems = (self.refused_updates, self.unready_rollouts, self.down_services)
+        problems: tuple[Table, ...] = (self.refused_updates, self.unready_rollouts, self.down_services)
         return self.newly_pending > 0 or self.loses_control_plane or any(map(len, problems))
 
     @property
@@ -207,25 +224,24 @@ def compare_placements(
         final_state=FinalState.of_change(old, new),
         new_nodes=NEW_NODES.build(change.new_nodes) if has_pools else None,
         pool_refusals=POOL_REFUSALS.build(change.pool_refusals) if has_pools else None,
-        drifted_nodes=DRIFTED_NODES.table(list_drifted_nodes(change)) if has_pools or change.drifts else None,
+        drifted_nodes=DRIFTED_NODES.build(list_drifted_nodes(change)) if has_pools or change.drifts else None,
         moves=build_moves_table(old, new),
         nodes=_build_nodes_table(old, new),
         survival=survival_table(*map(pending_by_node, fit_checkers)),
-        refused_updates=REFUSED_UPDATES.table(
-            {"object": update.subject, "why": update.why, "exists": update.exists} for update in rejected
+        refused_updates=REFUSED_UPDATES.build(
+            RefusedUpdateRow(object=update.subject, why=update.why, exists=update.exists) for update in rejected
         ),
-        unready_rollouts=UNREADY_ROLLOUTS.table(change.unready),
-        held_rollouts=HELD_ROLLOUTS.table(change.held),
-        preempted=PREEMPTED.table(change.preempted),
-        interrupted_services=INTERRUPTED.table(build_interrupted_rows(change)),
-        drain_obstacles=DRAIN_OBSTACLES.table(
-            {column.name: row[column.name] for column in DRAIN_OBSTACLES.columns}
-            for row in list_drain_obstacles(change)
+        unready_rollouts=UNREADY_ROLLOUTS.build(change.unready),
+        held_rollouts=HELD_ROLLOUTS.build(change.held),
+        preempted=PREEMPTED.build(change.preempted),
+        interrupted_services=INTERRUPTED.build(build_interrupted_rows(change)),
+        drain_obstacles=DRAIN_OBSTACLES.build(
+            DrainObstacleRow(**structs.asdict(obstacle)) for obstacle in list_drain_obstacles(change)
         ),
-        drain_gaps=DRAIN_GAPS.table({"service": gap.name, "none_s": gap.observed_s} for gap in change.drain_gaps),
+        drain_gaps=DRAIN_GAPS.build(DrainGapRow(service=gap.name, none_s=gap.observed_s) for gap in change.drain_gaps),
         loses_control_plane=loses_control_plane(old, new),
         refused_replacements=REFUSED_REPLACEMENTS.build(find_newly_rejected_replacements(old.state, new.state)),
-        still_waiting=STILL_WAITING.table(build_still_waiting_rows(old, new)),
+        still_waiting=STILL_WAITING.build(build_still_waiting_rows(old, new)),
         cost=cost_table(old.state.nodes, new.state.nodes),
         interrupted_anyway=tuple(sorted({gap.name for gap in change.baseline_interruptions})),
         rolled_out=change.rolled_out and bool(new.state.pod_active.any()),
@@ -250,9 +266,15 @@ def pending_by_node(fit_checker: FitChecker) -> dict[str, int]:
     return {state.nodes[failed_nodes[0]].name: count for failed_nodes, count in counts.items()}
 
 
-def survival_table(before: Mapping[str, int], after: Mapping[str, int]) -> Table:
+def count_worst_pending(survival: Table[SurvivalChangeRow]) -> tuple[int, int]:
+    """Count the pods that the worst node failure leaves Pending, in the old and in the new placement."""
+    old = max((row.old_pending or 0 for row in survival.records()), default=0)
+    return old, max((row.new_pending or 0 for row in survival.records()), default=0)
+
+
+def survival_table(before: Mapping[str, int], after: Mapping[str, int]) -> Table[SurvivalChangeRow]:
     """Build the ``survival`` table from the results of ``pending_by_node`` for both placements."""
-    return SURVIVAL_BEFORE_AND_AFTER.table(
-        {"node_lost": node, "old_pending": before.get(node), "new_pending": after.get(node)}
+    return SURVIVAL_BEFORE_AND_AFTER.build(
+        SurvivalChangeRow(node_lost=node, old_pending=before.get(node), new_pending=after.get(node))
         for node in dict.fromkeys((*before, *after))
     )

@@ -2,11 +2,19 @@
 
 import shlex
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import Any, NamedTuple
+from typing import Annotated
 
 import numpy as np
+from msgspec import structs
 
-from gxsim.analysis.drain.evictions import NEW_NODE, NOT_ON_UNCORDON, UNCORDON, find_evicted_pods, index_pod_outcomes
+from gxsim.analysis.drain.evictions import (
+    NEW_NODE,
+    NOT_ON_UNCORDON,
+    UNCORDON,
+    EvictionRow,
+    find_evicted_pods,
+    index_pod_outcomes,
+)
 from gxsim.analysis.fit.checker import FitChecker
 from gxsim.analysis.fit.displaced_pods import NodeDisruption, belongs_to_node, rescheduling_blocker
 from gxsim.analysis.outage.effects import Effect
@@ -41,7 +49,7 @@ from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owner, pod_top_owne
 from gxsim.kube.state.ownership import describe_unsimulated_owner
 from gxsim.kube.state.selection import service_pod_mask
 from gxsim.loader.case import Case
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.k8s.fit_error import FitError
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE
 from gxsim.simulation.dependencies.health import Health
@@ -68,19 +76,20 @@ NODE_DOWN = "node down"
 NO_API_SERVER = "no API server"
 PREEMPTED = "preempted"
 OUT_OF_MEMORY = "out of memory"
-OBSTACLES = TableSchema(
-    "obstacles",
-    "Pods that block the drain or are harmed by it, with fixes",
-    (
-        Column("node", str, "Name of the node", "Node"),
-        Column("pod", str, "Namespace and name of the pod; empty: no pod is the cause"),
-        Column("cause", str, "Category of the cause", "Cause"),
-        Column("why", str, "The cause in a sentence", "Why"),
-        Column("remedy", str, "How to fix it; empty if the cause does not determine that", "Fix"),
-        Column("blocks", bool, "Whether it blocks the drain"),
-    ),
-    given_by=("gxsim drain", "gxsim drain --all"),
-)
+
+
+class Obstacle(Row, frozen=True):
+    """Pods that block the drain or are harmed by it, with fixes."""
+
+    node: Annotated[str, "Name of the node", "Node"]
+    pod: Annotated[str, "Namespace and name of the pod; empty: no pod is the cause"]
+    cause: Annotated[str, "Category of the cause", "Cause"]
+    why: Annotated[Reason | str, "The cause in a sentence", "Why"]
+    remedy: Annotated[Proposal | str, "How to fix it; empty if the cause does not determine that", "Fix"]
+    blocks: Annotated[bool, "Whether it blocks the drain"] = False
+
+
+OBSTACLES = TableSchema.of(Obstacle, "obstacles", given_by=("gxsim drain", "gxsim drain --all"))
 RESOLVED_BY_UNCORDON = (NO_CAPACITY, "volume", "volume zone")  # causes that end when the node is uncordoned
 UNCORDON_DOES_NOT_HELP = "resolve the cause first; uncordoning {node} does not help"
 SPREAD_MEMBERS = "spread at least three members across nodes"
@@ -104,30 +113,14 @@ WITHOUT_NODE = (NO_CAPACITY, "volume zone", PREEMPTED)  # ``with_scheduling_fixe
 WITHOUT_CONTROLLER = frozenset({Cause.BARE_POD, Cause.UNSIMULATED_OWNER})  # kubectl drain needs --force
 
 
-class Obstacle(NamedTuple):
-    """A pod that blocks the drain of its node (``blocks`` is True) or is harmed by it."""
-
-    node: str
-    pod: str
-    cause: str
-    why: Reason | str
-    remedy: Proposal | str
-    blocks: bool = False
-
-    @property
-    def cells(self) -> dict[str, Any]:
-        """The row of the table ``obstacles``."""
-        return {column.name: getattr(self, column.name) for column in OBSTACLES.columns}
-
-
-def confirm_obstacles(obstacles: Sequence[Obstacle], pods: Table) -> Iterator[Obstacle]:
+def confirm_obstacles(obstacles: Sequence[Obstacle], pods: Table[EvictionRow]) -> Iterator[Obstacle]:
     """Filter predicted *obstacles* by what the simulation showed in the eviction table *pods*.
 
     Drop pods that found a node after all, because others had moved by then. Also drop pods that stay down after
     uncordon; ``find_unrecovered_pods`` reports those.
     """
-    rescheduled = {row["pod"] for row in pods.rows() if row["successor_node"]}
-    unrecovered = {row["pod"] for row in pods.rows() if row["until"] == NOT_ON_UNCORDON}
+    rescheduled = {row.pod for row in pods.records() if row.successor_node}
+    unrecovered = {row.pod for row in pods.records() if row.until == NOT_ON_UNCORDON}
     return (
         obstacle
         for obstacle in obstacles
@@ -136,19 +129,23 @@ def confirm_obstacles(obstacles: Sequence[Obstacle], pods: Table) -> Iterator[Ob
     )
 
 
-def find_unpredicted_pods(predicted: Sequence[Obstacle], pods: Table, run: CompletedRun) -> Iterator[Obstacle]:
+def find_unpredicted_pods(
+    predicted: Sequence[Obstacle], pods: Table[EvictionRow], run: CompletedRun
+) -> Iterator[Obstacle]:
     """Yield an obstacle for each pod in the eviction table *pods* that finds no node, but is not among *predicted*.
 
     Where pods compete for the last capacity, the prediction and the *run* may leave different ones Pending.
     """
     known = {obstacle.pod for obstacle in predicted}
     reasons = {fate.pod_key: fate.why for fate in PODS.read(run.tables) if fate.cause == NO_CAPACITY}
-    for row in pods.rows():
-        if row["cause"] == NO_CAPACITY and row["until"] == UNCORDON and row["pod"] not in known:
-            yield Obstacle(row["node"], row["pod"], NO_CAPACITY, reasons[row["pod"]], remedy="")
+    for row in pods.records():
+        if row.cause == NO_CAPACITY and row.until == UNCORDON and row.pod not in known:
+            yield Obstacle(row.node, row.pod, NO_CAPACITY, reasons[row.pod], remedy="")
 
 
-def find_unrecovered_pods(pods: Table, uncordoned: CompletedRun, profile: SchedulerProfile) -> Iterator[Obstacle]:
+def find_unrecovered_pods(
+    pods: Table[EvictionRow], uncordoned: CompletedRun, profile: SchedulerProfile
+) -> Iterator[Obstacle]:
     """Yield an obstacle for each pod in the eviction table *pods* that stays down after uncordon.
 
     *uncordoned* is the run that continues past ``kubectl uncordon``.
@@ -156,17 +153,17 @@ def find_unrecovered_pods(pods: Table, uncordoned: CompletedRun, profile: Schedu
     state, outcomes = uncordoned.state, index_pod_outcomes(uncordoned, BEGIN_S)
     silent = np.flatnonzero(state.pod_active & ~state.pod_answering).tolist()
     sealed = {state.pod_key(pod) for pod in silent if is_sealed(state, pod)}
-    for row in pods.rows():
-        if row["until"] == NOT_ON_UNCORDON:
-            outcome = outcomes[row["pod"], row["evicted_s"]]
+    for row in pods.records():
+        if row.until == NOT_ON_UNCORDON:
+            outcome = outcomes[row.pod, row.evicted_s]
             if outcome.successor_key in sealed:
-                yield Obstacle(row["node"], row["pod"], outcome.cause, Reason(ReasonCode.SEALED), UNSEAL)
+                yield Obstacle(row.node, row.pod, outcome.cause, Reason(ReasonCode.SEALED), UNSEAL)
                 continue
             why, remedy = (
                 _explain_missing_replacement(uncordoned, profile, outcome),
-                UNCORDON_DOES_NOT_HELP.format(node=shlex.quote(row["node"])),
+                UNCORDON_DOES_NOT_HELP.format(node=shlex.quote(row.node)),
             )
-            yield Obstacle(row["node"], row["pod"], outcome.cause, why, remedy)
+            yield Obstacle(row.node, row.pod, outcome.cause, why, remedy)
 
 
 def _explain_missing_replacement(run: CompletedRun, profile: SchedulerProfile, outcome: PodFateRow) -> Reason | str:
@@ -255,7 +252,7 @@ def find_quorum_losses(
     *order* holds the indices of the drained nodes. An example is a member that is evicted while another is
     already down.
     """
-    without_quorum = {row["workload"]: row for row in lost_quorums_table(health, BEGIN_S).rows()}
+    without_quorum = {row.workload: row for row in lost_quorums_table(health, BEGIN_S).records()}
     evicted, root = find_evicted_pods(run), pod_top_owners(state)
     if not without_quorum:
         return
@@ -265,7 +262,7 @@ def find_quorum_losses(
         members = np.isin(root, store.voters) & state.pod_active & np.isin(state.pod_node, order)
         for pod in np.flatnonzero(members).tolist():
             if pod in evicted:
-                why = Reason(ReasonCode.EVICTION_BREAKS_QUORUM, store.name, without_quorum[store.name])
+                why = Reason(ReasonCode.EVICTION_BREAKS_QUORUM, store.name, structs.asdict(without_quorum[store.name]))
                 node, total = state.pod_node[pod], member_count(state, store)
                 elsewhere = total - np.count_nonzero(members & (state.pod_node == node))
                 remedy = SPREAD_MEMBERS if elsewhere < count_required(state, store) else REMEDIES[LOST_MAJORITY]
@@ -348,11 +345,11 @@ def observe_drain_run(
     return ObservedRun(start, health, BEGIN_S, simulate_baseline, pods_to_evict=pods_to_evict)
 
 
-def find_job_failures(pods: Table) -> list[Obstacle]:
+def find_job_failures(pods: Table[EvictionRow]) -> list[Obstacle]:
     """Return an obstacle for each pod in the eviction table *pods* whose eviction fails its Job."""
     why = Reason(ReasonCode.EVICTION_FAILS_JOB)
-    failed = (row for row in pods.rows() if row["cause"] == Cause.FAILED_JOB)
-    return [Obstacle(row["node"], row["pod"], Cause.FAILED_JOB, why, REMEDIES[Cause.FAILED_JOB]) for row in failed]
+    failed = (row for row in pods.records() if row.cause == Cause.FAILED_JOB)
+    return [Obstacle(row.node, row.pod, Cause.FAILED_JOB, why, REMEDIES[Cause.FAILED_JOB]) for row in failed]
 
 
 def predict_obstacles(start: SimulationStart, node: int, drained_nodes: tuple[int, ...]) -> list[Obstacle]:
@@ -480,7 +477,7 @@ def with_scheduling_fixes(
     fixed = {}
     for obstacle in stranded:
         is_edited = obstacle in pods and pod_workload_key(final_state, pods[obstacle]) in proposal.edited
-        fixed[obstacle] = obstacle._replace(remedy=proposal if is_edited else proposal.without_setting())
+        fixed[obstacle] = structs.replace(obstacle, remedy=proposal if is_edited else proposal.without_setting())
     return [fixed.get(obstacle, obstacle) for obstacle in obstacles]
 
 

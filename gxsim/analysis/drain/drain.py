@@ -43,6 +43,7 @@ from gxsim.analysis.drain.drain_run import (
 from gxsim.analysis.drain.drained_pools import find_pool_name, with_pool_causes
 from gxsim.analysis.drain.evictions import (
     NOT_ON_UNCORDON,
+    EvictionRow,
     build_eviction_table,
     find_evicted_pods,
     without_slow_pods_missing,
@@ -265,7 +266,7 @@ def _simulate_plan(
         start, order, drains, predicted, timeout_s
     )
     health = observed.health
-    moved = {row["pod"] for row in pods.rows() if row["successor_node"]}
+    moved = {row.pod for row in pods.records() if row.successor_node}
     placed = [pod for pod in np.flatnonzero(np.isin(state.pod_node, order)).tolist() if state.pod_key(pod) in moved]
     evicts = len(pods) > 0
     initial = get_summary(start).with_external_controllers(state, workloads_on_nodes(state, order))
@@ -323,7 +324,7 @@ def _simulate_plan(
         pool=find_pool_name(state, order),
         new_nodes=new_nodes,
         pool_refusals=refusals,
-        affected_pods=find_affected_pods(state, drains.run.state, plan.away.columns["service"], obstacles),
+        affected_pods=find_affected_pods(state, drains.run.state, plan.away, obstacles),
         beginning=initial.with_run(health, has_outage=len(failing) + len(plan.away) > 0),
     )
 
@@ -334,7 +335,7 @@ class _ExaminedDrains(NamedTuple):
     *uncordoned* continues the run, if that may change anything. *blocking* has the remedies for blocked evictions.
     """
 
-    pods: Table
+    pods: Table[EvictionRow]
     observed: ObservedRun
     failing: Table[FailingRow]
     denied: Mapping[Vertex, HealthCause]
@@ -357,9 +358,10 @@ def _examine_drains(
     observed = observe_drain_run(start, drains.run, health, pods_on_nodes(state, order))
     failing = FAILING.build(build_failing_rows(health, observed.new_outages))
     denied = find_permanent_policy_outages(health, failing)
-    if NOT_ON_UNCORDON in pods.columns["until"] or has_pending_voter(health) or denied:
+    may_outlast = any(pod.until == NOT_ON_UNCORDON for pod in pods.records())
+    if may_outlast or has_pending_voter(health) or denied:
         uncordoned = simulate_uncordon(start, order, drains, timeout_s)
-    if uncordoned and NOT_ON_UNCORDON in pods.columns["until"]:
+    if uncordoned and may_outlast:
         pods = build_eviction_table(drains.run, BEGIN_S, uncordoned)
         unrecovered = list(find_unrecovered_pods(pods, uncordoned, case.profile))
     blocked_evictions = find_blocked_evictions(state, order, drains.run, case)

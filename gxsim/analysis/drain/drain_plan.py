@@ -2,28 +2,30 @@
 
 import math
 import shlex
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any
+from typing import Annotated
 
 import numpy as np
 from msgspec import structs
 
 from gxsim.analysis.drain.blockers import BEGIN_S, OBSTACLES, WITHOUT_CONTROLLER, Obstacle
 from gxsim.analysis.drain.drain_run import DrainSequence
-from gxsim.analysis.drain.evictions import EVICTIONS, NEW_NODE, UNCORDON, find_service_recovery
+from gxsim.analysis.drain.evictions import EVICTIONS, NEW_NODE, UNCORDON, EvictionRow, find_service_recovery
 from gxsim.analysis.drain.impacts import observe_drains
 from gxsim.analysis.drain.jobs import find_failed_jobs
 from gxsim.analysis.drain.outages import (
     SERVICES_AWAY,
     AffectedPods,
+    ServiceAwayRow,
     build_quorums_table,
     build_services_table,
 )
 from gxsim.analysis.drain.ranges import as_range, max_duration_s, min_duration_s, pair_rows, widen_range
 from gxsim.analysis.drain.runs import MaintenancePlan, widen_shared_fields
 from gxsim.analysis.outage.observed_run import ObservedRun
-from gxsim.analysis.outage.races import PENDING_AT_END
+from gxsim.analysis.outage.races import PENDING_AT_END, PendingAtEndRow
 from gxsim.analysis.outage.roles import failover_remarks
 from gxsim.analysis.placement.unschedulable import explain_node_autoscaling
 from gxsim.analysis.remediation.proposal import Proposal
@@ -31,7 +33,7 @@ from gxsim.analysis.runs.runner import CompletedRun
 from gxsim.kube.kubelet.node_local_data import empty_dirs
 from gxsim.kube.state import ClusterState, pod_workload_kind
 from gxsim.kube.state.selection import service_pod_mask
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.spec.model import Model
 from gxsim.simulation.dependencies.endpoints import service_series
 from gxsim.simulation.dependencies.graph import Vertex
@@ -44,45 +46,44 @@ from gxsim.simulation.results.node_pools import NewNodeRow, PoolRefusalRow
 from gxsim.simulation.results.ranges import RangeRow
 from gxsim.simulation.results.services import SERVICES
 
-DRAINS = TableSchema(
-    "drains",
-    "Nodes in drain order, with their evictions and times",
-    (
-        Column("node", str, "Name of the node", "Node"),
-        Column("evicted", int, "Pods that are evicted", "Evicted"),
-        Column("starts_s", float, "When its drain starts, from the start of the plan", "Starts"),
-        Column("ends_s", float, "When it ends; empty: it is blocked"),
-        Column("obstacles", int, "Its rows in the table obstacles", "Obstacles"),
-        Column("with_local_data", int, "Pods that lose the data of an emptyDir", "With emptyDir"),
-        Column("command", str, "The command that drains it"),
-        Column("fastest_starts_s", float, "Minimum starts_s over all simulated pod timings and seeds"),
-        Column("slowest_starts_s", float, "Maximum starts_s; empty: an earlier drain can be blocked"),
-        Column("fastest_ends_s", float, "Minimum ends_s; empty: always blocked"),
-        Column("slowest_ends_s", float, "Maximum ends_s; empty: it can be blocked"),
-        Column("fastest_drain_s", float, "Minimum duration of its drain"),
-        Column("slowest_drain_s", float, "Maximum duration of its drain"),
-    ),
-    given_by=("gxsim drain",),
-)
-INTERRUPTED = TableSchema(
-    "interrupted",
-    "Services without a ready endpoint",
-    (
-        Column("service", str, "Namespace and name of the Service", "Service"),
-        Column("none_s", float, "Time without a ready endpoint; inf: it does not recover", "Downtime"),
-        Column(
-            "degraded_s",
-            float,
-            "Time with fewer ready endpoints than at the start; inf: it does not recover; empty: none_s is 0",
-        ),
-        Column("lasts", bool, "Whether it is still down when the plan ends"),
-        Column("earlier", str, "What could restore it earlier; empty: nothing", "Note"),
-        Column("until", str, "When it recovers: uncordon, longer or never; empty: during the plan"),
-        Column("fastest_none_s", float, "Minimum none_s over all timings and seeds; inf: it never recovers"),
-        Column("slowest_none_s", float, "Maximum none_s; inf: it may not recover"),
-    ),
-    given_by=("gxsim drain",),
-)
+
+class DrainRow(Row, frozen=True):
+    """Nodes in drain order, with their evictions and times."""
+
+    node: Annotated[str, "Name of the node", "Node"]
+    evicted: Annotated[int, "Pods that are evicted", "Evicted"]
+    starts_s: Annotated[float | None, "When its drain starts, from the start of the plan", "Starts"]
+    ends_s: Annotated[float | None, "When it ends; empty: it is blocked"]
+    obstacles: Annotated[int, "Its rows in the table obstacles", "Obstacles"]
+    with_local_data: Annotated[int, "Pods that lose the data of an emptyDir", "With emptyDir"]
+    command: Annotated[str, "The command that drains it"]
+    fastest_starts_s: Annotated[float | None, "Minimum starts_s over all simulated pod timings and seeds"]
+    slowest_starts_s: Annotated[float | None, "Maximum starts_s; empty: an earlier drain can be blocked"]
+    fastest_ends_s: Annotated[float | None, "Minimum ends_s; empty: always blocked"]
+    slowest_ends_s: Annotated[float | None, "Maximum ends_s; empty: it can be blocked"]
+    fastest_drain_s: Annotated[float | None, "Minimum duration of its drain"]
+    slowest_drain_s: Annotated[float | None, "Maximum duration of its drain"]
+
+
+DRAINS = TableSchema.of(DrainRow, "drains", given_by=("gxsim drain",))
+
+
+class DrainInterruptionRow(Row, frozen=True):
+    """Services without a ready endpoint."""
+
+    service: Annotated[str, "Namespace and name of the Service", "Service"]
+    none_s: Annotated[float, "Time without a ready endpoint; inf: it does not recover", "Downtime"]
+    degraded_s: Annotated[
+        float | None, "Time with fewer ready endpoints than at the start; inf: it does not recover; empty: none_s is 0"
+    ]
+    lasts: Annotated[bool, "Whether it is still down when the plan ends"]
+    earlier: Annotated[str, "What could restore it earlier; empty: nothing", "Note"]
+    until: Annotated[str, "When it recovers: uncordon, longer or never; empty: during the plan"]
+    fastest_none_s: Annotated[float, "Minimum none_s over all timings and seeds; inf: it never recovers"]
+    slowest_none_s: Annotated[float, "Maximum none_s; inf: it may not recover"]
+
+
+INTERRUPTED = TableSchema.of(DrainInterruptionRow, "interrupted", given_by=("gxsim drain",))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -136,17 +137,17 @@ class DrainPlan(MaintenancePlan):
         The Model with the request paths that ``failing`` names.
     """
 
-    nodes: Table
-    obstacles: Table
-    pods: Table
-    services: Table
+    nodes: Table[DrainRow]
+    obstacles: Table[Obstacle]
+    pods: Table[EvictionRow]
+    services: Table[DrainInterruptionRow]
     failing: Table[FailingRow] = field(default_factory=lambda: FAILING.build(()))
     still_refused: frozenset[Vertex] = frozenset()
     new_nodes: Table[NewNodeRow] | None = None
     pool_refusals: Table[PoolRefusalRow] | None = None
     helped_s: float | None = None
-    away: Table = field(default_factory=lambda: SERVICES_AWAY.table(()))
-    pending: Table = field(default_factory=lambda: PENDING_AT_END.table(()))
+    away: Table[ServiceAwayRow] = field(default_factory=lambda: SERVICES_AWAY.build(()))
+    pending: Table[PendingAtEndRow] = field(default_factory=lambda: PENDING_AT_END.build(()))
     seed: int = 0
     ranges: Table[RangeRow] | None = None
     only_control_plane_node: str = ""
@@ -159,25 +160,25 @@ class DrainPlan(MaintenancePlan):
     @property
     def done(self) -> bool:
         """True if every drain completes within the timeout."""
-        return all(end is not None for end in self.nodes.columns["ends_s"])
+        return all(node.ends_s is not None for node in self.nodes.records())
 
     @property
     def pending_fix(self) -> Proposal | None:
         """The steps after which every evicted pod finds a node. None if all do, or no such steps are known."""
-        remedies = (obstacle["remedy"] for obstacle in self.obstacles.typed_rows())
+        remedies = (obstacle.remedy for obstacle in self.obstacles.records())
         return next((remedy for remedy in remedies if isinstance(remedy, Proposal) and remedy.workloads), None)
 
     @property
     def commands(self) -> list[str]:
         """The kubectl commands that carry out the plan."""
-        names = self.nodes.columns["node"]
+        names = [node.node for node in self.nodes.records()]
         cordon = [shlex.join(["kubectl", "cordon", *names])] if len(names) > 1 else []
-        return [*cordon, *self.nodes.columns["command"]]
+        return [*cordon, *(node.command for node in self.nodes.records())]
 
     @property
     def duration_s(self) -> float | None:
         """Time from the first eviction to the end of the last drain, or None if a drain is blocked."""
-        ends = self.nodes.columns["ends_s"]
+        ends = [node.ends_s for node in self.nodes.records() if node.ends_s is not None]
         return float(max(ends)) if self.done and len(ends) else None
 
 
@@ -190,12 +191,12 @@ def with_outages(plan: DrainPlan, run: ObservedRun, obstacles: Sequence[Obstacle
     down = {outage.name for outage in outages if outage.kind is OutageKind.SERVICE}
     roles = control_plane_roles(start.state, health.model)
     api_nodes = [start.state.nodes[node].name for node in roles.api_servers or roles.nodes]
-    drains_only_api_node = len(api_nodes) == 1 and api_nodes[0] in plan.nodes.columns["node"]
+    drains_only_api_node = len(api_nodes) == 1 and any(node.node == api_nodes[0] for node in plan.nodes.records())
     observed = observe_drains(run, obstacles, plan.pods)
     return replace(
         plan,
         observed=observed,
-        services=plan.services.where(lambda row: row["service"] in down),
+        services=plan.services.keep(lambda row: row.service in down),
         away=build_services_table(observed.services),
         quorums=build_quorums_table(observed.quorums),
         jobs=find_failed_jobs(run),
@@ -223,34 +224,36 @@ def widen_drain_plan(plan: DrainPlan, other: DrainPlan, *, is_run: bool) -> Drai
 
     *other* used another seed if *is_run* is set, and otherwise other pod start and stop times.
     """
-    others = {row["pod"]: row for row in other.pods.rows()}
-    pods = (row | widen_range(row, others.get(row["pod"], row), "without_s") for row in plan.pods.rows())
+    others = {row.pod: row for row in other.pods.records()}
+    pods = (widen_range(row, others.get(row.pod, row), "without_s") for row in plan.pods.records())
     no_outage = {"none_s": 0.0, "degraded_s": None, "lasts": False, "until": ""} | as_range(none_s=0.0)
-    services = pair_rows(plan.services, other.services, ("service",), lambda row: row | no_outage)
+    services = pair_rows(
+        plan.services, other.services, lambda row: row.service, lambda row: structs.replace(row, **no_outage)
+    )
     fixed = other if other.helped_s is not None or not is_run else plan  # another seed may have no blocker
     return replace(
         plan,
-        nodes=DRAINS.table(_merge_node_time_ranges(plan.nodes, other.nodes)),
-        pods=EVICTIONS.table(pods),
+        nodes=DRAINS.build(_merge_node_time_ranges(plan.nodes, other.nodes)),
+        pods=EVICTIONS.build(pods),
         still_refused=plan.still_refused | other.still_refused,
-        services=INTERRUPTED.table(row | widen_range(row, other_row, "none_s") for row, other_row in services),
+        services=INTERRUPTED.build(widen_range(row, other_row, "none_s") for row, other_row in services),
         **widen_shared_fields(plan, other, services="away", is_run=is_run),
         fastest_helped_s=min_duration_s(plan.fastest_helped_s, fixed.fastest_helped_s),
         slowest_helped_s=max_duration_s(plan.slowest_helped_s, fixed.slowest_helped_s),
     )
 
 
-def _merge_node_time_ranges(drains: Table, other_drains: Table) -> Iterator[dict[str, Any]]:
+def _merge_node_time_ranges(drains: Table[DrainRow], other_drains: Table[DrainRow]) -> Iterator[DrainRow]:
     """Yield each node's row of a ``drains`` table, with its fastest and slowest times extended to cover another run.
 
     *other_drains* is the same table as *drains*, simulated with another seed or other pod timings. After a drain that
     is blocked only there, the slowest start and end times are None: they would only reflect the timeout.
     """
     is_comparable = True
-    for row, other_row in pair_rows(drains, other_drains, ("node",), dict):
-        unknown = {} if is_comparable else dict.fromkeys(("slowest_starts_s", "slowest_ends_s"))
-        yield row | widen_range(row, other_row, "starts_s", "ends_s", "drain_s") | unknown
-        is_comparable &= other_row["slowest_ends_s"] is not None or row["ends_s"] is None
+    for row, other_row in pair_rows(drains, other_drains, lambda row: row.node, lambda row: row):
+        widened = widen_range(row, other_row, "starts_s", "ends_s", "drain_s")
+        yield widened if is_comparable else structs.replace(widened, slowest_starts_s=None, slowest_ends_s=None)
+        is_comparable &= other_row.slowest_ends_s is not None or row.ends_s is None
 
 
 def _since_begin_s(time_s: float | None) -> float | None:
@@ -273,9 +276,9 @@ def _format_drain_command(node: str, empty_dir_pods: int, *, has_bare_pods: bool
     return shlex.join(command)
 
 
-def _describe_new_node_recovery(state: ClusterState, pods: Table) -> dict[str, str]:
+def _describe_new_node_recovery(state: ClusterState, pods: Table[EvictionRow]) -> dict[str, str]:
     """Return a note, by Service, for the Services whose evicted *pods* get a dedicated new node, as on Fargate."""
-    waiting = {row["pod"] for row in pods.rows() if row["cause"] == NEW_NODE}
+    waiting = {row.pod for row in pods.records() if row.cause == NEW_NODE}
     rows = [pod for pod in range(len(state.pod_names)) if state.pod_key(pod) in waiting] if waiting else []
     return {
         service.key: f"back earlier, as {explain_node_autoscaling(state, rows[0])}"
@@ -288,7 +291,7 @@ def build_drain_plan(
     state: ClusterState,
     order: Sequence[int],
     drains: DrainSequence,
-    pods: Table,
+    pods: Table[EvictionRow],
     obstacles: Sequence[Obstacle],
     helped_s: float | None,
 ) -> DrainPlan:
@@ -300,34 +303,36 @@ def build_drain_plan(
     names = [state.nodes[node].name for node in order]
     # kubectl stops at a pod without a controller, even if an operator recreates it.
     nodes_needing_force = {pod.node_name for pod in state.cluster.pods if pod.other_owner and pod.template.recreation}
-    rows = []
+    evicted, rows = Counter(pod.node for pod in pods.records()), []
     for node, name, starts_s, ends_s in zip(order, names, drains.starts, drains.ends, strict=True):
         causes = [obstacle.cause for obstacle in obstacles if obstacle.node == name]
         empty_dir_pods = _count_empty_dir_pods(state, node)
         needs_force = name in nodes_needing_force or not WITHOUT_CONTROLLER.isdisjoint(causes)
         rows.append(
-            {
-                "node": name,
-                "evicted": pods.columns["node"].count(name),
-                "starts_s": _since_begin_s(starts_s),
-                "ends_s": _since_begin_s(ends_s),
-                "obstacles": len(causes),
-                "with_local_data": empty_dir_pods,
-                "command": _format_drain_command(name, empty_dir_pods, has_bare_pods=needs_force),
+            DrainRow(
+                node=name,
+                evicted=evicted[name],
+                starts_s=_since_begin_s(starts_s),
+                ends_s=_since_begin_s(ends_s),
+                obstacles=len(causes),
+                with_local_data=empty_dir_pods,
+                command=_format_drain_command(name, empty_dir_pods, has_bare_pods=needs_force),
                 **as_range(starts_s=_since_begin_s(starts_s), ends_s=_since_begin_s(ends_s)),
                 **as_range(drain_s=None if ends_s is None else ends_s - starts_s),
-            }
+            )
         )
     return DrainPlan(
-        nodes=DRAINS.table(rows),
+        nodes=DRAINS.build(rows),
         pods=pods,
-        obstacles=OBSTACLES.table(obstacle.cells for obstacle in obstacles),
+        obstacles=OBSTACLES.build(obstacles),
         services=_build_interrupted_table(state, order, drains.run, pods),
         helped_s=helped_s,
     )
 
 
-def _build_interrupted_table(state: ClusterState, order: Sequence[int], run: CompletedRun, pods: Table) -> Table:
+def _build_interrupted_table(
+    state: ClusterState, order: Sequence[int], run: CompletedRun, pods: Table[EvictionRow]
+) -> Table[DrainInterruptionRow]:
     """Tabulate the Services that go down in *run*, which drains the nodes in *order*. *pods* is its eviction table."""
     down = [row for row in SERVICES.read(run.tables) if row.none_s]
     elsewhere = state.pod_active & state.pod_ready & ~np.isin(state.pod_node, order)
@@ -343,14 +348,14 @@ def _build_interrupted_table(state: ClusterState, order: Sequence[int], run: Com
         none_s = math.inf if is_permanent else row.none_s
         recovery = until.get(name, UNCORDON) if is_permanent else ""
         interrupted.append(
-            {
-                "service": name,
-                "none_s": none_s,
-                "degraded_s": math.inf if name in degraded else row.degraded_s,
-                "lasts": is_permanent,
-                "earlier": earlier.get(name, ""),
-                "until": recovery,
+            DrainInterruptionRow(
+                service=name,
+                none_s=none_s,
+                degraded_s=math.inf if name in degraded else row.degraded_s,
+                lasts=is_permanent,
+                earlier=earlier.get(name, ""),
+                until=recovery,
                 **as_range(none_s=none_s),
-            }
+            )
         )
-    return INTERRUPTED.table(interrupted)
+    return INTERRUPTED.build(interrupted)

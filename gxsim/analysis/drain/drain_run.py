@@ -16,6 +16,7 @@ from gxsim.analysis.drain.blockers import (
     find_terminating_pods,
     find_webhook_outages,
 )
+from gxsim.analysis.drain.evictions import EvictionRow
 from gxsim.analysis.drain.returning_pods import find_returning_pods
 from gxsim.analysis.edits.revisions import apply_changes
 from gxsim.analysis.remediation.proposal import Proposal
@@ -66,7 +67,7 @@ def find_side_effects(
     order: Sequence[int],
     run: CompletedRun,
     health: Health,
-    pods: Table,
+    pods: Table[EvictionRow],
     uncordoned: CompletedRun | None = None,
 ) -> Iterator[Obstacle]:
     """Yield the harm that draining the nodes *order* does in *run*, apart from blocked evictions and Pending pods.

@@ -2,6 +2,8 @@
 
 from collections.abc import Collection, Sequence
 
+from msgspec import structs
+
 from gxsim.analysis.drain.blockers import WITHOUT_NODE, Obstacle
 from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.remediation.proposal import Proposal
@@ -45,7 +47,7 @@ def with_pool_causes(
             # A pod that may use only one node would wait for it in an upgrade too.
             if pool := next((pool for pool in pools if len(usable) > 1 and usable.issubset(pool.nodes)), None):
                 why = Reason(ReasonCode.POOL_DRAINED, pool.name)
-                obstacle = obstacle._replace(why=why, remedy=_propose_upgrade(pool.name))
+                obstacle = structs.replace(obstacle, why=why, remedy=_propose_upgrade(pool.name))
         explained.append(obstacle)
     return explained
 

@@ -1,9 +1,10 @@
 """Build the table of evicted pods: their replacements, and when each recovers."""
 
 import math
-from operator import itemgetter
+from typing import Annotated
 
 import numpy as np
+from msgspec import structs
 
 from gxsim.analysis.drain.ranges import as_range
 from gxsim.analysis.outage.failed_jobs import is_recreated_with_node
@@ -11,42 +12,43 @@ from gxsim.analysis.placement.new_node import is_fargate_pod
 from gxsim.analysis.runs.runner import CompletedRun
 from gxsim.kube.state import NO_OWNER, PENDING, PHASE_RUNNING, ClusterState
 from gxsim.kube.state.selection import service_pod_mask
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.simulation.reasons import Cause
 from gxsim.simulation.results.jobs import job_ends
 from gxsim.simulation.results.pods import PODS, PodFateRow, ReplacementMatcher
 from gxsim.util.kernels.intervals import at
 
-EVICTIONS = TableSchema(
-    "evictions",
-    "Evicted pods in order, with their replacement pods",
-    (
-        Column("node", str, "Node that is drained"),
-        Column("pod", str, "Namespace and name of the pod", "Pod"),
-        Column("evicted_s", float, "When it is evicted, since the start of the plan", "Evicted"),
-        Column("successor_node", str, "Node of the replacement pod; empty: none", "New node"),
-        Column("serving_s", float, "When the replacement serves; empty: not during the plan"),
-        Column(
-            "without_s",
-            float,
-            "Time until the replacement serves; inf: not during the plan; empty: unknown, or not Ready before",
-            "Unavailable",
-        ),
-        Column("outcome", str, "What became of it, as in the table pods of a run; or not Ready before, or new node"),
-        Column("cause", str, "Why no replacement runs; empty: one does"),
-        Column("until", str, "When it recovers: uncordon, longer or never; empty: during the plan"),
-        Column("slowest_without_s", float, "Maximum without_s over all timings and seeds; empty: unknown"),
-        Column("fastest_without_s", float, "Minimum without_s"),
-    ),
-    given_by=("gxsim drain", "gxsim drain --all"),
-)
+
+class EvictionRow(Row, frozen=True):
+    """Evicted pods in order, with their replacement pods."""
+
+    node: Annotated[str, "Node that is drained"]
+    pod: Annotated[str, "Namespace and name of the pod", "Pod"]
+    evicted_s: Annotated[float, "When it is evicted, since the start of the plan", "Evicted"]
+    successor_node: Annotated[str, "Node of the replacement pod; empty: none", "New node"]
+    serving_s: Annotated[float | None, "When the replacement serves; empty: not during the plan"]
+    without_s: Annotated[
+        float | None,
+        "Time until the replacement serves; inf: not during the plan; empty: unknown, or not Ready before",
+        "Unavailable",
+    ]
+    outcome: Annotated[str, "What became of it, as in the table pods of a run; or not Ready before, or new node"]
+    cause: Annotated[str, "Why no replacement runs; empty: one does"]
+    until: Annotated[str, "When it recovers: uncordon, longer or never; empty: during the plan"]
+    slowest_without_s: Annotated[float | None, "Maximum without_s over all timings and seeds; empty: unknown"]
+    fastest_without_s: Annotated[float | None, "Minimum without_s"]
+
+
+EVICTIONS = TableSchema.of(EvictionRow, "evictions", given_by=("gxsim drain", "gxsim drain --all"))
 NOT_READY = "not Ready before"  # outcome of a pod that served no client before its eviction
 NEW_NODE = "new node"  # outcome and cause of a pod whose replacement gets a dedicated new node
 UNCORDON, NOT_ON_UNCORDON, NEVER = "uncordon", "longer", "never"  # when a pod without a running replacement recovers
 PERMANENT_CAUSES = ("bare pod", Cause.UNSIMULATED_OWNER, Cause.FAILED_JOB)  # the simulation never recreates the pod
 
 
-def build_eviction_table(run: CompletedRun, begin_s: float, uncordoned: CompletedRun | None = None) -> Table:
+def build_eviction_table(
+    run: CompletedRun, begin_s: float, uncordoned: CompletedRun | None = None
+) -> Table[EvictionRow]:
     """Build the ``evictions`` table of *run*, in order of eviction, with times relative to *begin_s*.
 
     *run* must have the ``pods`` table. A pod that was not Ready, as in a crash loop, served no client and has neither
@@ -61,47 +63,53 @@ def build_eviction_table(run: CompletedRun, begin_s: float, uncordoned: Complete
     rows = []
     for pod, evicted_s in find_evicted_pods(run).items():
         key = state.pod_key(pod), evicted_s - begin_s
-        row = {"node": state.nodes[state.pod_node[pod]].name, "pod": key[0], "evicted_s": key[1], "until": ""}
-        outcome = outcomes.get(key)
+        outcome, until = outcomes.get(key), ""
         if outcome is None:
             replacement = replacements.match_replacement(pod, evicted_s)
             node = int(state.pod_node[replacement]) if replacement != PENDING else PENDING
-            node_name = state.node_name(node)
-            row |= {
-                "successor_node": node_name,
-                "serving_s": None,
-                "without_s": None,
-                "outcome": NOT_READY,
-                "cause": "",
-            }
+            successor_node, serving_s, without_s, fate, cause = state.node_name(node), None, None, NOT_READY, ""
             if replacement == PENDING and _is_job_failed_by_eviction(run, pod, evicted_s):
-                row |= {"outcome": "stuck", "cause": Cause.FAILED_JOB, "until": NEVER}
+                fate, cause, until = "stuck", Cause.FAILED_JOB, NEVER
         else:
-            row |= {name: getattr(outcome, name) for name in ("successor_node", "without_s", "outcome", "cause")}
-            row["serving_s"] = None if outcome.serving_s is None else outcome.serving_s - begin_s
-            if outcome.cause == "nothing fits" and is_fargate_pod(state, pod):
-                row |= {"outcome": NEW_NODE, "cause": NEW_NODE}
+            successor_node, without_s = outcome.successor_node, outcome.without_s
+            fate, cause = outcome.outcome, outcome.cause
+            serving_s = None if outcome.serving_s is None else outcome.serving_s - begin_s
+            if cause == "nothing fits" and is_fargate_pod(state, pod):
+                fate = cause = NEW_NODE
         if outcome is not None and outcome.serving_s is None and outcome.outcome != "no longer wanted":
-            if key in recovered or row["cause"] == NEW_NODE or is_recreated_with_node(state, pod):
-                row["until"] = UNCORDON
-            elif row["cause"] in PERMANENT_CAUSES:
-                row["until"] = NEVER
+            if key in recovered or cause == NEW_NODE or is_recreated_with_node(state, pod):
+                until = UNCORDON
+            elif cause in PERMANENT_CAUSES:
+                until = NEVER
             else:
-                row["until"] = NOT_ON_UNCORDON
-            row["without_s"] = math.inf
-        rows.append(row | as_range(without_s=row["without_s"]))
-    return EVICTIONS.table(sorted(rows, key=itemgetter("evicted_s", "pod")))
+                until = NOT_ON_UNCORDON
+            without_s = math.inf
+        rows.append(
+            EvictionRow(
+                node=state.nodes[state.pod_node[pod]].name,
+                pod=key[0],
+                evicted_s=key[1],
+                successor_node=successor_node,
+                serving_s=serving_s,
+                without_s=without_s,
+                outcome=fate,
+                cause=cause,
+                until=until,
+                **as_range(without_s=without_s),
+            )
+        )
+    return EVICTIONS.build(sorted(rows, key=lambda row: (row.evicted_s, row.pod)))
 
 
-def without_slow_pods_missing(pods: Table) -> Table:
+def without_slow_pods_missing(pods: Table[EvictionRow]) -> Table[EvictionRow]:
     """Return the eviction table *pods* with no ``until`` for pods that were only stopping or starting at the end.
 
     With the slowest timings, these outlast the run, but need no repair.
     """
     slow_causes = (Cause.TERMINATION, Cause.STARTING)
     unknown = {"until": "", "without_s": None} | as_range(without_s=None)
-    return EVICTIONS.table(
-        row | unknown if row["until"] and row["cause"] in slow_causes else row for row in pods.rows()
+    return EVICTIONS.build(
+        structs.replace(row, **unknown) if row.until and row.cause in slow_causes else row for row in pods.records()
     )
 
 
@@ -114,13 +122,13 @@ def _is_job_failed_by_eviction(run: CompletedRun, pod: int, evicted_s: float) ->
     return not is_done and end_s >= evicted_s
 
 
-def find_service_recovery(state: ClusterState, pods: Table) -> dict[str, str]:
+def find_service_recovery(state: ClusterState, pods: Table[EvictionRow]) -> dict[str, str]:
     """Return, by Service, what it takes to get the first of its missing pods back.
 
     The values are ``UNCORDON``, ``NOT_ON_UNCORDON`` (it takes more than uncordoning) and ``NEVER``. *pods* is the
     eviction table.
     """
-    until = {row["pod"]: row["until"] for row in pods.rows() if row["until"]}
+    until = {row.pod: row.until for row in pods.records() if row.until}
     missing = {pod: until[state.pod_key(pod)] for pod in range(len(state.pod_names)) if state.pod_key(pod) in until}
     until_by_service = {}
     for service in state.cluster.services:

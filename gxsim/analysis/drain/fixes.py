@@ -101,7 +101,7 @@ def _find_fixes(
 ) -> list[Fix]:
     outcome, nodes, for_pending = _summarise(plan), None, None
     if isinstance(plan, DrainPlan):
-        nodes = Unavailability(tuple(start.state.node_index[name] for name in plan.nodes.columns["node"]))
+        nodes = Unavailability(tuple(start.state.node_index[node.node] for node in plan.nodes.records()))
         for_pending = plan.pending_fix
     event = AskedEvent(
         outcome, lambda changed: _summarise(drain_again(changed)), nodes, partial(_move_drain, drain_again)

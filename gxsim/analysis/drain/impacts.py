@@ -1,9 +1,10 @@
 """The impacts of a drain or an upgrade, from which its verdict follows."""
 
 import math
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any
+
+from msgspec import structs
 
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.drain import blockers
@@ -19,7 +20,8 @@ from gxsim.analysis.drain.downtime import (
     widen_quorums,
     widen_services,
 )
-from gxsim.analysis.drain.evictions import NEW_NODE, NOT_ON_UNCORDON, UNCORDON
+from gxsim.analysis.drain.evictions import NEW_NODE, NOT_ON_UNCORDON, UNCORDON, EvictionRow
+from gxsim.analysis.drain.jobs import DrainJobRow
 from gxsim.analysis.drain.outages import build_quorums_table, build_services_table, is_data_lost
 from gxsim.analysis.drain.returning_pods import TOLERATES_CORDON
 from gxsim.analysis.drain.upgrade_run import FORCED, LOST_VOLUME
@@ -32,6 +34,7 @@ from gxsim.analysis.outage.find_impacts import find_impacts, outage_impacts, rac
 from gxsim.analysis.outage.impact import Impact, object_ref
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
 from gxsim.analysis.outage.observed_run import ObservedRun
+from gxsim.analysis.outage.races import RaceRow
 from gxsim.analysis.outage.unprobed_starts import find_unprobed_starts
 from gxsim.kube.state import ClusterState, pod_workload_key
 from gxsim.kube.state.selection import workloads_without_service
@@ -135,7 +138,10 @@ def _widen_own_outage(impact: Impact, other: Impact | None) -> Impact:
 
 
 def observe_drains(
-    run: ObservedRun, obstacles: Sequence[Obstacle], evictions: Table, turns: Sequence[NodeUpgrade] | None = None
+    run: ObservedRun,
+    obstacles: Sequence[Obstacle],
+    evictions: Table[EvictionRow],
+    turns: Sequence[NodeUpgrade] | None = None,
 ) -> Observations:
     """Collect the impacts of one simulated drain, or of an upgrade with these *turns*."""
     is_upgrade = turns is not None
@@ -144,7 +150,7 @@ def observe_drains(
     judged = (outage for outage in outages if outage.vertex.kind in kinds)
     end = health.timeline.state
     workloads = {end.pod_key(pod): pod for pod in range(len(end.pod_names))} if obstacles or len(evictions) else {}
-    ends = {eviction["pod"]: eviction["until"] for eviction in evictions.rows()}
+    ends = {eviction.pod: eviction.until for eviction in evictions.records()}
 
     def pod_impact(obstacle: Obstacle, effect: Effect) -> Impact:
         subject = object_ref(obstacle.pod) if obstacle.pod else ObjectRef(NODE, "", obstacle.node)
@@ -157,11 +163,11 @@ def observe_drains(
         is_back_after_reboot = is_upgrade and ends.get(obstacle.pod) != NOT_ON_UNCORDON
         pods.append(pod_impact(obstacle, _obstacle_effect(start.state, obstacle, is_brief=is_back_after_reboot)))
     explained = {impact.obstacle.pod for impact in pods if impact.obstacle and impact.missing_pods}
-    for eviction in evictions.rows():
-        is_missing = eviction["until"] in (UNCORDON, NOT_ON_UNCORDON)
-        if is_missing and eviction["cause"] not in (NEW_NODE, Cause.DAEMON_SET) and eviction["pod"] not in explained:
-            why = Reason(ReasonCode.EVICTED_POD_MISSING, details={"cause": format_cause(eviction["cause"])})
-            obstacle = Obstacle(eviction["node"], eviction["pod"], eviction["cause"], why, remedy="")
+    for eviction in evictions.records():
+        is_missing = eviction.until in (UNCORDON, NOT_ON_UNCORDON)
+        if is_missing and eviction.cause not in (NEW_NODE, Cause.DAEMON_SET) and eviction.pod not in explained:
+            why = Reason(ReasonCode.EVICTED_POD_MISSING, details={"cause": format_cause(eviction.cause)})
+            obstacle = Obstacle(eviction.node, eviction.pod, eviction.cause, why, remedy="")
             pods.append(pod_impact(obstacle, Effect.PODS_MISSING))
     pods += detect_run(run)
     deleted = {impact.name for impact in pods if impact.effect is Effect.POD_DELETED}
@@ -268,7 +274,7 @@ def _obstacle_impact(subject: ObjectRef, obstacle: Obstacle, effect: Effect, unt
     # A lost voter can still be moved before the drain, and a lost quorum has its own impact.
     severity = Verdict.WARNING if effect is Effect.LOSES_VOTER else None
     payload = MissingPods(1) if effect is Effect.PODS_MISSING else None
-    row = PodObstacle(**obstacle.cells, until=until)
+    row = PodObstacle(**structs.asdict(obstacle), until=until)
     return Impact(subject, effect, obstacle.why, payload, severity=severity, obstacle=row, extra_details={"pods": 1})
 
 
@@ -284,14 +290,16 @@ def _obstacle_effect(start: ClusterState, obstacle: Obstacle, *, is_brief: bool)
     return Effect.WAITS_FOR_REBOOT if is_brief and obstacle.cause != blockers.PREEMPTED else Effect.PODS_MISSING
 
 
-def find_plan_impacts(observed: Observations, *, jobs: Table, races: Table, course: Verdict) -> tuple[Impact, ...]:
+def find_plan_impacts(
+    observed: Observations, *, jobs: Table[DrainJobRow], races: Table[RaceRow], course: Verdict
+) -> tuple[Impact, ...]:
     """Return the impacts of a plan on the whole cluster, with the downtimes over all runs.
 
     *course* is the verdict on whether the drains finish.
     """
     assert observed.classifier is not None
     impacts = [*_service_impacts(observed.outages, observed.services), *_quorum_impacts(observed.quorums)]
-    impacts += _without_repeats([*observed.pods, *map(_job_impact, jobs.rows())])
+    impacts += _without_repeats([*observed.pods, *map(_job_impact, jobs.records())])
     traffic = (impact for impact in observed.outages if impact.object.kind in TRAFFIC_KINDS)
     # A Service or quorum stands for the risk to a path or channel, but none does for that to an entry point.
     impacts += (impact for impact in traffic if impact.effect is Effect.DOWN or impact.object.kind == ENTRY)
@@ -302,9 +310,11 @@ def find_plan_impacts(observed: Observations, *, jobs: Table, races: Table, cour
     return with_order_shares(find_impacts(impacts, observed.classifier), races)
 
 
-def _job_impact(job: Mapping[str, Any]) -> Impact:
-    interrupted = InterruptedJob(job["kind"], job["fewest_failed"], job["assumed_run_s"])
-    return Impact(object_ref(job["object"], job["kind"]), Effect.JOB_FAILS, payload=interrupted, extra_details=job)
+def _job_impact(job: DrainJobRow) -> Impact:
+    interrupted = InterruptedJob(job.kind, job.fewest_failed, job.assumed_run_s)
+    return Impact(
+        object_ref(job.object, job.kind), Effect.JOB_FAILS, payload=interrupted, extra_details=structs.asdict(job)
+    )
 
 
 def _without_repeats(impacts: Sequence[Impact]) -> list[Impact]:

@@ -2,7 +2,9 @@
 
 from collections.abc import Iterable, Mapping
 
+from gxsim.analysis.drain.blockers import Obstacle
 from gxsim.analysis.drain.downtime import QuorumDowntime, ServiceDowntime
+from gxsim.analysis.drain.jobs import DrainJobRow
 from gxsim.model.base.table import Table
 from gxsim.simulation.dependencies.graph import GROUP, SERVICE
 from gxsim.simulation.reasons.causes import format_cause
@@ -27,8 +29,8 @@ def collect_run_metrics(
     *,
     services: Iterable[ServiceDowntime],
     quorums: Iterable[QuorumDowntime],
-    jobs: Table,
-    obstacles: Table,
+    jobs: Table[DrainJobRow],
+    obstacles: Table[Obstacle],
 ) -> dict[MetricKey, float | None]:
     """Collect one run's metrics for the ``ranges`` table.
 
@@ -41,8 +43,8 @@ def collect_run_metrics(
         for kind, name, downtime in failing
     }
     harms = [flag_metric(kind, name, NOT_BACK) for kind, name, downtime in failing if downtime.is_permanent]
-    harms += [flag_metric(row["kind"], row["object"], FAILS_PERMANENTLY) for row in jobs.rows() if row["failed"]]
-    harms += [flag_metric(DRAIN, format_cause(cause), OBSTACLE) for cause in obstacles.columns["cause"]]
+    harms += [flag_metric(row.kind, row.object, FAILS_PERMANENTLY) for row in jobs.records() if row.failed]
+    harms += [flag_metric(DRAIN, format_cause(obstacle.cause), OBSTACLE) for obstacle in obstacles.records()]
     if duration_s is None:
         harms.append(flag_metric(DRAIN, "all nodes", BLOCKED))
     return {MetricKey(DRAIN, "all nodes", DURATION): duration_s} | times_s | dict.fromkeys(harms, 1.0)

@@ -1,10 +1,10 @@
 """Find the data and work that are lost when nodes are removed permanently."""
 
-from collections.abc import Collection, Iterator, Mapping
-from typing import Any
+from collections.abc import Collection, Iterator
 from weakref import WeakKeyDictionary
 
 import numpy as np
+from msgspec import structs
 
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.drain.blockers import (
@@ -19,7 +19,8 @@ from gxsim.analysis.drain.blockers import (
 )
 from gxsim.analysis.drain.drain_run import find_drain_blockers, find_side_effects
 from gxsim.analysis.drain.evictions import build_eviction_table
-from gxsim.analysis.edits.rollout_result import NodeRemoval, RolloutResult, Rows
+from gxsim.analysis.edits.rollout_result import NodeRemoval, RolloutResult
+from gxsim.analysis.edits.rollouts import DriftedNodeRow
 from gxsim.analysis.fit.displaced_pods import belongs_to_node, pods_on_nodes
 from gxsim.analysis.inputs.case import with_settled_hpas
 from gxsim.analysis.outage.lost_files import predict_lost_files
@@ -58,19 +59,19 @@ def judge_removal(removal: NodeRemoval) -> dict[Obstacle, Verdict]:
     return _VERDICTS[removal]
 
 
-def list_drain_obstacles(change: RolloutResult) -> Rows:
-    """Return a row for everything that blocks the drains of the nodes that *change* removes, or is lost with them."""
-    return tuple(obstacle.cells for removal in change.removals for obstacle in judge_removal(removal))
+def list_drain_obstacles(change: RolloutResult) -> list[Obstacle]:
+    """Return everything that blocks the drains of the nodes that *change* removes, or is lost with them."""
+    return [obstacle for removal in change.removals for obstacle in judge_removal(removal)]
 
 
-def list_drifted_nodes(change: RolloutResult) -> Rows:
+def list_drifted_nodes(change: RolloutResult) -> list[DriftedNodeRow]:
     """Return the rows of ``DRIFTED_NODES`` for *change*, with what each replaced node loses."""
     rows = []
     for drift in change.drifts:
         for row in drift.nodes:
-            losses = _describe_drift_losses(drift.state, row["node"]) if row["replaced"] else ()
-            rows.append({**row, "loses": "; ".join(losses)})
-    return tuple(rows)
+            losses = _describe_drift_losses(drift.state, row.node) if row.replaced else ()
+            rows.append(structs.replace(row, loses="; ".join(losses)))
+    return rows
 
 
 def _judge_obstacles(removal: NodeRemoval) -> dict[Obstacle, Verdict]:
@@ -111,7 +112,7 @@ def _is_uneventful(removal: NodeRemoval) -> bool:
         streams=Streams(start.seed),
     )
     pods = build_eviction_table(run, BEGIN_S)
-    if any(pods.columns["until"]):
+    if any(pod.until for pod in pods.records()):
         return False
     observed = observe_drain_run(start, run, tables.health, pods_on_nodes(state, order))
     obstacles = [*find_lost_file_obstacles(observed), *find_side_effects(start, order, run, tables.health, pods)]
@@ -148,11 +149,11 @@ def describe_obstacle(node: str, pod: str, why: Reason | str) -> str:
     return f"{pod} is on {node}: {why}" if pod else str(why)
 
 
-def describe_drain_side_effect(row: Mapping[str, Any]) -> str:
-    """Describe a non-blocking row of ``DRAIN_OBSTACLES`` in one sentence."""
-    if row["cause"] == OUT_OF_MEMORY:
-        return f"after the drain, {row['why']}"
-    return describe_obstacle(row["node"], row["pod"], row["why"])
+def describe_drain_side_effect(obstacle: Obstacle) -> str:
+    """Describe an *obstacle* that does not block the drain in one sentence."""
+    if obstacle.cause == OUT_OF_MEMORY:
+        return f"after the drain, {obstacle.why}"
+    return describe_obstacle(obstacle.node, obstacle.pod, obstacle.why)
 
 
 def _describe_drift_losses(state: ClusterState, name: str) -> Iterator[str]:

@@ -3,7 +3,7 @@
 import math
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Annotated, Any
 
 import numpy as np
 
@@ -17,54 +17,72 @@ from gxsim.kube.controllers.disruption.pdb import pdbs_for_pod
 from gxsim.kube.datastores.catalog import keeps_data
 from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owner, pod_workload_key
 from gxsim.kube.state.selection import service_pod_mask
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.simulation.dependencies.graph import group_vertex
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import evaluated_groups
 from gxsim.simulation.dependencies.propagation import FAILS, MAY_FAIL, STATES
 from gxsim.simulation.dependencies.quorum_stores import find_quorum_stores, member_count
-from gxsim.simulation.results.health import FAILING
 
 GIVEN_BY = ("gxsim drain", "gxsim drain --all")
 PDB, PROBE = "PodDisruptionBudget", "readinessProbe"  # with both, a drain waits for a group's members
-OUTAGE_COLUMNS = (
-    Column("away_s", float, "Total downtime, without waits for blocked drains; inf if it is permanent", "Downtime"),
-    Column("fastest_away_s", float, "Minimum away_s over all pod timings and seeds; inf: it never recovers"),
-    Column("slowest_away_s", float, "Maximum away_s; inf: it may not recover"),
-    Column("targeted_away_s", float, "The same without assumed pod timings, which recovery targets judge"),
-    Column("runs_away", int, "Runs that have an outage"),
-    Column("outages", int, "Number of outages", "Outages"),
-    Column("nodes", tuple, "Nodes being upgraded when the outages start", "While upgrading"),
-    Column("all_nodes", tuple, "The same over all pod timings and seeds"),
-    Column("blocked_nodes", tuple, "Nodes whose blocked drains prolong an outage"),
-    Column("lasts", bool, "Whether it is still down at the end"),
-)
-SERVICES_AWAY = TableSchema(
-    "services_away",
-    "Services that go down or may go down during the drain or upgrade, directly or through a dependency",
-    (
-        Column("service", str, "Namespace and name of the Service", "Service"),
-        Column("state", str, "Its worst state: may fail or fails", "State"),
-        *OUTAGE_COLUMNS,
-        *(FAILING[name] for name in ("needs", "why", "first_cause")),
-        Column("may_fail_s", float, "Maximum further time for which it may be down; inf: without end"),
-    ),
-    given_by=GIVEN_BY,
-)
-QUORUMS = TableSchema(
-    "upgrade_quorums",
-    "Time without quorum of each consensus group and datastore, and any downtime of the API server",
-    (
-        Column("group", str, "Name of the group, namespace and name of the store, or API server", "Group"),
-        Column("members", int, "Voting members; empty for the API server", "Members"),
-        Column("needed", int, "Members needed for quorum", "Needed"),
-        Column("fewest_up", int, "Minimum number of members up", "Fewest up"),
-        Column("lowest_up", int, "The same over all pod timings and seeds"),
-        *OUTAGE_COLUMNS,
-        Column("never_had_majority", bool, "Whether it had no quorum even before the drain"),
-    ),
-    given_by=GIVEN_BY,
-)
+# The columns that both tables have.
+Away = Annotated[float, "Total downtime, without waits for blocked drains; inf if it is permanent", "Downtime"]
+FastestAway = Annotated[float, "Minimum away_s over all pod timings and seeds; inf: it never recovers"]
+SlowestAway = Annotated[float, "Maximum away_s; inf: it may not recover"]
+TargetedAway = Annotated[float, "The same without assumed pod timings, which recovery targets judge"]
+RunsAway = Annotated[int, "Runs that have an outage"]
+OutageCount = Annotated[int, "Number of outages", "Outages"]
+UpgradedNodes = Annotated[tuple[str, ...], "Nodes being upgraded when the outages start", "While upgrading"]
+AllNodes = Annotated[tuple[str, ...], "The same over all pod timings and seeds"]
+BlockedNodes = Annotated[tuple[str, ...], "Nodes whose blocked drains prolong an outage"]
+Lasts = Annotated[bool, "Whether it is still down at the end"]
+
+
+class ServiceAwayRow(Row, frozen=True):
+    """Services that go down or may go down during the drain or upgrade, directly or through a dependency."""
+
+    service: Annotated[str, "Namespace and name of the Service", "Service"]
+    state: Annotated[str, "Its worst state: may fail or fails", "State"]
+    away_s: Away
+    fastest_away_s: FastestAway
+    slowest_away_s: SlowestAway
+    targeted_away_s: TargetedAway
+    runs_away: RunsAway
+    outages: OutageCount
+    nodes: UpgradedNodes
+    all_nodes: AllNodes
+    blocked_nodes: BlockedNodes
+    lasts: Lasts
+    needs: Annotated[str, "Failed dependency, if any, as namespace/Kind/name"]
+    why: Annotated[str, "Explanation of the cause", "Why"]
+    first_cause: Annotated[str, "Root cause, as namespace/Kind/name", "Root cause"]
+    may_fail_s: Annotated[float, "Maximum further time for which it may be down; inf: without end"]
+
+
+class UpgradeQuorumRow(Row, frozen=True):
+    """Time without quorum of each consensus group and datastore, and any downtime of the API server."""
+
+    group: Annotated[str, "Name of the group, namespace and name of the store, or API server", "Group"]
+    members: Annotated[int | None, "Voting members; empty for the API server", "Members"]
+    needed: Annotated[int | None, "Members needed for quorum", "Needed"]
+    fewest_up: Annotated[int | None, "Minimum number of members up", "Fewest up"]
+    lowest_up: Annotated[int | None, "The same over all pod timings and seeds"]
+    away_s: Away
+    fastest_away_s: FastestAway
+    slowest_away_s: SlowestAway
+    targeted_away_s: TargetedAway
+    runs_away: RunsAway
+    outages: OutageCount
+    nodes: UpgradedNodes
+    all_nodes: AllNodes
+    blocked_nodes: BlockedNodes
+    lasts: Lasts
+    never_had_majority: Annotated[bool, "Whether it had no quorum even before the drain"]
+
+
+SERVICES_AWAY = TableSchema.of(ServiceAwayRow, "services_away", given_by=GIVEN_BY)
+QUORUMS = TableSchema.of(UpgradeQuorumRow, "upgrade_quorums", given_by=GIVEN_BY)
 
 
 def is_data_lost(state: ClusterState, obstacle: Obstacle) -> bool:
@@ -91,38 +109,38 @@ def is_unreplicated_database(state: ClusterState, pod: int) -> bool:
     return next(members, state.owners[owner].replicas) == 1
 
 
-def build_services_table(services: Iterable[ServiceDowntime]) -> Table:
-    return SERVICES_AWAY.table(
-        {
-            "service": service.name,
-            "state": STATES[FAILS if service.is_certain else MAY_FAIL],
+def build_services_table(services: Iterable[ServiceDowntime]) -> Table[ServiceAwayRow]:
+    return SERVICES_AWAY.build(
+        ServiceAwayRow(
+            service=service.name,
+            state=STATES[FAILS if service.is_certain else MAY_FAIL],
             **_tabulate_downtime(service.downtime),
-            "needs": service.needs,
-            "why": service.why,
-            "first_cause": service.first_cause,
-            "may_fail_s": service.at_risk_s,
-        }
+            needs=service.needs,
+            why=service.why,
+            first_cause=service.first_cause,
+            may_fail_s=service.at_risk_s,
+        )
         for service in services
     )
 
 
-def build_quorums_table(groups: Iterable[QuorumDowntime]) -> Table:
-    return QUORUMS.table(
-        {
-            "group": group.name,
-            "members": group.members,
-            "needed": group.needed,
-            "fewest_up": group.fewest_up,
-            "lowest_up": group.lowest_up,
+def build_quorums_table(groups: Iterable[QuorumDowntime]) -> Table[UpgradeQuorumRow]:
+    return QUORUMS.build(
+        UpgradeQuorumRow(
+            group=group.name,
+            members=group.members,
+            needed=group.needed,
+            fewest_up=group.fewest_up,
+            lowest_up=group.lowest_up,
             **_tabulate_downtime(group.downtime),
-            "never_had_majority": group.never_had_majority,
-        }
+            never_had_majority=group.never_had_majority,
+        )
         for group in groups
     )
 
 
 def _tabulate_downtime(downtime: DowntimeRange) -> dict[str, Any]:
-    """Return the cells of the ``OUTAGE_COLUMNS``."""
+    """Return the cells that both tables have."""
     return {
         "away_s": math.inf if downtime.is_permanent else downtime.total_s,
         "fastest_away_s": downtime.fastest_s,
@@ -163,13 +181,13 @@ class AffectedPods:
 
 
 def find_affected_pods(
-    start: ClusterState, end: ClusterState, services: Iterable[str], obstacles: Sequence[Obstacle]
+    start: ClusterState, end: ClusterState, services: Table[ServiceAwayRow], obstacles: Sequence[Obstacle]
 ) -> AffectedPods:
     """Link the pods of the *obstacles* and *services* of a drain to their workloads and Services.
 
     *start* and *end* are the cluster before and after the drain.
     """
-    pods, names = {obstacle.pod for obstacle in obstacles}, set(services)
+    pods, names = {obstacle.pod for obstacle in obstacles}, {service.service for service in services.records()}
     keys = map(end.pod_key, range(len(end.pod_names)) if pods else ())
     is_ready = start.pod_active & start.pod_ready
     return AffectedPods(

@@ -1,12 +1,11 @@
 """Widen the times of a drain or an upgrade into ranges over pod timings and seeds."""
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
-from operator import itemgetter
+from collections.abc import Callable, Hashable, Iterable
 from typing import Any
 
-from gxsim.model.base.table import Table
+from msgspec import structs
 
-Row = dict[str, Any]
+from gxsim.model.base.table import Row, Table
 
 
 def min_duration_s(first_s: float | None, second_s: float | None) -> float | None:
@@ -19,31 +18,30 @@ def max_duration_s(first_s: float | None, second_s: float | None) -> float | Non
     return None if first_s is None or second_s is None else max(first_s, second_s)
 
 
-def as_range(**times_s: float | None) -> Row:
+def as_range(**times_s: float | None) -> dict[str, Any]:
     """Return ``fastest_<name>`` and ``slowest_<name>`` columns for each of *times_s*, both with that single value."""
     return {f"{end}_{name}": time_s for name, time_s in times_s.items() for end in ("fastest", "slowest")}
 
 
-def widen_range(row: Mapping[str, Any], other: Mapping[str, Any], *names: str) -> Row:
-    """Return the ``fastest_<name>`` and ``slowest_<name>`` columns that span two simulations, for each of *names*.
+def widen_range[R: Row](row: R, other: R, *names: str) -> R:
+    """Return *row* with ``fastest_<name>`` and ``slowest_<name>`` extended to cover *other*, for each of *names*.
 
-    *row* and *other* are the same table row from each simulation. None means infinite.
+    *row* and *other* are the same table row from two simulations. None means infinite.
     """
-    columns: Row = {}
+    times_s = {}
     for name in names:
         for column, pick in ((f"fastest_{name}", min_duration_s), (f"slowest_{name}", max_duration_s)):
-            columns[column] = pick(row[column], other[column])
-    return columns
+            times_s[column] = pick(getattr(row, column), getattr(other, column))
+    return structs.replace(row, **times_s)
 
 
-def pair_rows(
-    table: Table, other: Table, key: Sequence[str], default: Callable[[Row], Row]
-) -> Iterable[tuple[Row, Row]]:
-    """Pair the rows of two tables by their *key* columns, as in an outer join.
+def pair_rows[R: Row](
+    table: Table[R], other: Table[R], key: Callable[[R], Hashable], default: Callable[[R], R]
+) -> Iterable[tuple[R, R]]:
+    """Pair the rows of two tables by their *key*, as in an outer join.
 
     If one table lacks a row, *default* builds it from the row of the other table.
     """
-    get_key = itemgetter(*key)
-    left = {get_key(row): row for row in table.rows()}
-    right = {get_key(row): row for row in other.rows()}
+    left = {key(row): row for row in table.records()}
+    right = {key(row): row for row in other.records()}
     return ((left.get(name) or default(row), right.get(name) or default(row)) for name, row in (left | right).items())

@@ -4,17 +4,20 @@ import math
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any
+from typing import Annotated
+
+from msgspec import structs
 
 from gxsim.analysis.drain.blockers import BEGIN_S, Obstacle
 from gxsim.analysis.drain.evictions import (
     EVICTIONS,
     NOT_ON_UNCORDON,
+    EvictionRow,
     build_eviction_table,
     find_evicted_pods,
     index_pod_outcomes,
 )
-from gxsim.analysis.drain.outages import PDB, PROBE, AffectedPods
+from gxsim.analysis.drain.outages import PDB, PROBE, AffectedPods, ServiceAwayRow
 from gxsim.analysis.drain.ranges import as_range, widen_range
 from gxsim.analysis.drain.runs import MaintenancePlan, widen_shared_fields
 from gxsim.analysis.drain.upgrade_run import UpgradeOrder, UpgradeRun
@@ -25,7 +28,7 @@ from gxsim.analysis.remediation.chooser import propose_for_quorum
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.runs.runner import CompletedRun
 from gxsim.model.base.object_ref import ObjectRef
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.simulation.dependencies.graph import ENTRY, GROUP
 from gxsim.simulation.results.node_pools import NewNodeRow, PoolRefusalRow
 from gxsim.simulation.results.ranges import RangeRow
@@ -34,31 +37,32 @@ from gxsim.simulation.upgrade import REBOOTED, REPLACED, NodeUpgrade, blocked_s
 NOT_READY = "not Ready"
 MOVE_USERS = "send users to the new nodes before their entry nodes are deleted, or omit --surge"
 SAFEGUARD_NAMES = {PDB: "a PDB", PROBE: "a readiness probe"}
-UPGRADES = TableSchema(
-    "upgrades",
-    "Nodes in upgrade order; times count from the start and exclude waits for blocked drains",
-    (
-        Column("node", str, "Name of the node", "Node"),
-        Column("role", str, "server (a control-plane node) or worker", "Role"),
-        Column("outcome", str, "rebooted, replaced, not back, no API server; not Ready: left out", "Outcome"),
-        Column("blocked", bool, "Whether its drain times out; the blocking pods are then deleted"),
-        Column("forced", bool, "Whether its drain times out, but the provider deletes the pods and goes on"),
-        Column("timeout_s", float, "Timeout of its drain"),
-        Column("provider", str, "EKS or GKE, if the timeout is that of its provider"),
-        Column("slowest_blocked", bool, "The same with any simulated pod timing or seed"),
-        Column("stays_cordoned", bool, "Whether it was cordoned before, and is not uncordoned"),
-        Column("evicted", int, "Pods that are evicted", "Evicted"),
-        Column("starts_s", float, "When its upgrade starts; with a surge, when the new node starts", "Starts"),
-        Column("drain_s", float, "Duration of its drain; empty: blocked", "Drain"),
-        Column("ends_s", float, "When it is uncordoned or deleted; empty: it is not upgraded", "Done after"),
-        Column("fastest_drain_s", float, "Minimum drain_s over all timings and seeds; empty: always blocked"),
-        Column("slowest_drain_s", float, "Maximum drain_s; empty: it can be blocked"),
-        Column("fastest_ends_s", float, "Minimum ends_s"),
-        Column("slowest_ends_s", float, "Maximum ends_s"),
-        Column("obstacles", int, "Its rows in the table obstacles", "Obstacles"),
-    ),
-    given_by=("gxsim drain --all",),
-)
+
+
+class UpgradeRow(Row, frozen=True):
+    """Nodes in upgrade order; times count from the start and exclude waits for blocked drains."""
+
+    node: Annotated[str, "Name of the node", "Node"]
+    role: Annotated[str, "server (a control-plane node) or worker", "Role"]
+    outcome: Annotated[str, "rebooted, replaced, not back, no API server; not Ready: left out", "Outcome"]
+    blocked: Annotated[bool, "Whether its drain times out; the blocking pods are then deleted"]
+    forced: Annotated[bool, "Whether its drain times out, but the provider deletes the pods and goes on"]
+    timeout_s: Annotated[float, "Timeout of its drain"]
+    provider: Annotated[str, "EKS or GKE, if the timeout is that of its provider"]
+    slowest_blocked: Annotated[bool, "The same with any simulated pod timing or seed"]
+    stays_cordoned: Annotated[bool, "Whether it was cordoned before, and is not uncordoned"]
+    evicted: Annotated[int, "Pods that are evicted", "Evicted"]
+    starts_s: Annotated[float | None, "When its upgrade starts; with a surge, when the new node starts", "Starts"]
+    drain_s: Annotated[float | None, "Duration of its drain; empty: blocked", "Drain"]
+    ends_s: Annotated[float | None, "When it is uncordoned or deleted; empty: it is not upgraded", "Done after"]
+    fastest_drain_s: Annotated[float | None, "Minimum drain_s over all timings and seeds; empty: always blocked"]
+    slowest_drain_s: Annotated[float | None, "Maximum drain_s; empty: it can be blocked"]
+    fastest_ends_s: Annotated[float | None, "Minimum ends_s"]
+    slowest_ends_s: Annotated[float | None, "Maximum ends_s"]
+    obstacles: Annotated[int, "Its rows in the table obstacles", "Obstacles"]
+
+
+UPGRADES = TableSchema.of(UpgradeRow, "upgrades", given_by=("gxsim drain --all",))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -89,10 +93,10 @@ class UpgradePlan(MaintenancePlan):
         Whether only some nodes are upgraded, and the name of the pool if they are exactly its nodes.
     """
 
-    nodes: Table
-    services: Table
-    obstacles: Table
-    pods: Table
+    nodes: Table[UpgradeRow]
+    services: Table[ServiceAwayRow]
+    obstacles: Table[Obstacle]
+    pods: Table[EvictionRow]
     surge: int
     away_s: float
     is_away_assumed: bool
@@ -110,27 +114,24 @@ class UpgradePlan(MaintenancePlan):
     @property
     def done(self) -> bool:
         """True if every Ready node is upgraded without a blocked drain. False if no node is Ready."""
-        columns = self.nodes.columns
-        is_upgraded = {*columns["outcome"]} <= {REBOOTED, REPLACED, NOT_READY} and bool(self._known_times_s("ends_s"))
-        return is_upgraded and not any(columns["blocked"])
+        nodes = self.nodes.records()
+        is_smooth = all(node.outcome in (REBOOTED, REPLACED, NOT_READY) and not node.blocked for node in nodes)
+        return is_smooth and any(node.ends_s is not None for node in nodes)
 
     @property
     def is_forced(self) -> bool:
         """True if a provider ends a drain by deleting pods despite their PDB."""
-        return any(self.nodes.columns["forced"])
+        return any(node.forced for node in self.nodes.records())
 
     @property
     def duration_s(self) -> float | None:
         """Time until the last node is upgraded, or None if the upgrade does not complete."""
-        return max(self._known_times_s("ends_s")) if self.done else None
+        return max(node.ends_s for node in self.nodes.records() if node.ends_s is not None) if self.done else None
 
     @property
     def keeps_quorum(self) -> bool | None:
         """True if every known consensus group keeps quorum for all timings and seeds. None if no group is known."""
         return not any(group.downtime.occurs for group in self.observed.quorums) if len(self.quorums) else None
-
-    def _known_times_s(self, column: str) -> list[float]:
-        return [ends_s for ends_s in self.nodes.columns[column] if ends_s is not None]
 
 
 def widen_upgrade_plan(plan: UpgradePlan, other: UpgradePlan, *, is_run: bool) -> UpgradePlan:
@@ -139,62 +140,64 @@ def widen_upgrade_plan(plan: UpgradePlan, other: UpgradePlan, *, is_run: bool) -
     *other* used another seed if *is_run* is set, and otherwise other pod start and stop times.
     """
     nodes = (
-        row
-        | widen_range(row, other_row, "drain_s", "ends_s")
-        | {"slowest_blocked": row["slowest_blocked"] or other_row["slowest_blocked"]}
-        for row, other_row in zip(plan.nodes.rows(), other.nodes.rows(), strict=True)
+        structs.replace(
+            widen_range(row, other_row, "drain_s", "ends_s"),
+            slowest_blocked=row.slowest_blocked or other_row.slowest_blocked,
+        )
+        for row, other_row in zip(plan.nodes.records(), other.nodes.records(), strict=True)
     )
     return replace(
-        plan, nodes=UPGRADES.table(nodes), **widen_shared_fields(plan, other, services="services", is_run=is_run)
+        plan, nodes=UPGRADES.build(nodes), **widen_shared_fields(plan, other, services="services", is_run=is_run)
     )
 
 
-def build_upgrade_evictions(run: CompletedRun) -> Table:
+def build_upgrade_evictions(run: CompletedRun) -> Table[EvictionRow]:
     """Build the eviction table of an upgrade.
 
     If a replacement pod is itself evicted before it serves, only its own row reports the recovery.
     """
     state, outcomes = run.state, index_pod_outcomes(run, BEGIN_S)
     last_s = {state.pod_key(pod): evicted_s - BEGIN_S for pod, evicted_s in find_evicted_pods(run).items()}
-    rows = list(build_eviction_table(run, BEGIN_S).rows())
-    for row in rows:
-        row |= as_range(without_s=None)
-        if row["until"] == NOT_ON_UNCORDON:
-            replacement = outcomes[row["pod"], row["evicted_s"]].successor_key
-            if last_s.get(replacement, 0.0) > row["evicted_s"]:
-                row |= {"until": "", "cause": "", "without_s": None}
-    return EVICTIONS.table(rows)
+    rows = []
+    for eviction in build_eviction_table(run, BEGIN_S).records():
+        row = structs.replace(eviction, **as_range(without_s=None))
+        if row.until == NOT_ON_UNCORDON:
+            replacement = outcomes[row.pod, row.evicted_s].successor_key
+            if last_s.get(replacement, 0.0) > row.evicted_s:
+                row = structs.replace(row, until="", cause="", without_s=None)
+        rows.append(row)
+    return EVICTIONS.build(rows)
 
 
 def build_node_rows(
-    order: UpgradeOrder, simulated: UpgradeRun, pods: Table, obstacles: Sequence[Obstacle]
-) -> Iterator[dict[str, Any]]:
+    order: UpgradeOrder, simulated: UpgradeRun, pods: Table[EvictionRow], obstacles: Sequence[Obstacle]
+) -> Iterator[UpgradeRow]:
     """Yield an ``UPGRADES`` row for each *simulated* node upgrade, then for each node that *order* skips.
 
     *pods* is the eviction table.
     """
     state, turns = order.start.state, simulated.turns
-    evicted, counts = Counter(pods.columns["node"]), Counter(obstacle.node for obstacle in obstacles)
+    evicted, counts = Counter(pod.node for pod in pods.records()), Counter(obstacle.node for obstacle in obstacles)
     skipped = [NodeUpgrade(node, math.nan, NOT_READY) for node in order.skipped]
     for turn in (*turns, *skipped):
         node = state.nodes[turn.node]
-        yield {
-            "node": node.name,
-            "role": "server" if turn.node in order.control_plane_nodes else "worker",
-            "outcome": turn.outcome,
-            "blocked": turn.given_up_s is not None,
-            "forced": turn.is_forced,
-            "timeout_s": simulated.policy_for(turn.node).timeout_s,
-            "provider": simulated.policy_for(turn.node).provider.value,
-            "slowest_blocked": turn.given_up_s is not None,
-            "stays_cordoned": bool(state.unschedulable[turn.node]) and turn.outcome != REPLACED,
-            "evicted": evicted[node.name],
-            "starts_s": None if turn.outcome == NOT_READY else _since_begin_s(turn.starts_s, turns),
-            "drain_s": _drain_s(turn),
-            "ends_s": _ends_s(turn, turns),
+        yield UpgradeRow(
+            node=node.name,
+            role="server" if turn.node in order.control_plane_nodes else "worker",
+            outcome=turn.outcome,
+            blocked=turn.given_up_s is not None,
+            forced=turn.is_forced,
+            timeout_s=simulated.policy_for(turn.node).timeout_s,
+            provider=simulated.policy_for(turn.node).provider.value,
+            slowest_blocked=turn.given_up_s is not None,
+            stays_cordoned=bool(state.unschedulable[turn.node]) and turn.outcome != REPLACED,
+            evicted=evicted[node.name],
+            starts_s=None if turn.outcome == NOT_READY else _since_begin_s(turn.starts_s, turns),
+            drain_s=_drain_s(turn),
+            ends_s=_ends_s(turn, turns),
             **as_range(drain_s=_drain_s(turn), ends_s=_ends_s(turn, turns)),
-            "obstacles": counts[node.name],
-        }
+            obstacles=counts[node.name],
+        )
 
 
 def _drain_s(turn: NodeUpgrade) -> float | None:

@@ -13,6 +13,8 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
+from msgspec import structs
+
 from gxsim.analysis.drain.blockers import (
     BEGIN_S,
     RESOLVED_BY_UNCORDON,
@@ -30,7 +32,7 @@ from gxsim.analysis.drain.blockers import (
     observe_drain_run,
     with_scheduling_fixes,
 )
-from gxsim.analysis.drain.evictions import NOT_ON_UNCORDON, index_pod_outcomes
+from gxsim.analysis.drain.evictions import NOT_ON_UNCORDON, EvictionRow, index_pod_outcomes
 from gxsim.analysis.drain.returning_pods import find_returning_pods
 from gxsim.analysis.outage.observed_run import ObservedRun
 from gxsim.analysis.remediation.drain_remedies import pdb_remedy
@@ -170,7 +172,7 @@ def simulate_upgrade(
     def record_blockers(drain: NodeDrain, batch: Sequence[int]) -> None:
         forces = operator.policy_for(drain.node).forces
         for obstacle in _find_blockers(state, drain, batch, start.case):
-            obstacles.append(obstacle._replace(blocks=False, cause=FORCED) if forces else obstacle)
+            obstacles.append(structs.replace(obstacle, blocks=False, cause=FORCED) if forces else obstacle)
 
     if with_details:
         operator.on_blocked = record_blockers
@@ -240,7 +242,9 @@ def _awaits_starting_pods(state: ClusterState, pod: int) -> bool:
     )
 
 
-def collect_obstacles(order: UpgradeOrder, simulated: UpgradeRun, observed: ObservedRun, pods: Table) -> list[Obstacle]:
+def collect_obstacles(
+    order: UpgradeOrder, simulated: UpgradeRun, observed: ObservedRun, pods: Table[EvictionRow]
+) -> list[Obstacle]:
     """Collect all obstacles of a *simulated* upgrade, without duplicates. *pods* is its eviction table."""
     start, run = order.start, simulated.run
     nodes = [turn.node for turn in simulated.turns]
@@ -267,14 +271,16 @@ def collect_obstacles(order: UpgradeOrder, simulated: UpgradeRun, observed: Obse
     return with_scheduling_fixes(list(dict.fromkeys(obstacles)), start, order.batches, run.state)
 
 
-def _find_eviction_obstacles(order: UpgradeOrder, simulated: UpgradeRun, pods: Table) -> Iterator[Obstacle]:
+def _find_eviction_obstacles(
+    order: UpgradeOrder, simulated: UpgradeRun, pods: Table[EvictionRow]
+) -> Iterator[Obstacle]:
     """Yield the obstacles of each pod on each drained node.
 
     Pods that stay down after their node returns are left to ``find_unrecovered_pods``.
     """
     state, batches = simulated.run.state, {node: batch for batch in order.batches for node in batch}
     outcomes = {(fate.node, fate.pod_key): fate for fate in index_pod_outcomes(simulated.run, BEGIN_S).values()}
-    unrecovered = {(row["node"], row["pod"]) for row in pods.rows() if row["until"] == NOT_ON_UNCORDON}
+    unrecovered = {(row.node, row.pod) for row in pods.records() if row.until == NOT_ON_UNCORDON}
     scheduling_failures = defaultdict[str, list[Event]](list)
     for event in simulated.run.timeline.events:
         if event.reason == "FailedScheduling":
@@ -285,7 +291,7 @@ def _find_eviction_obstacles(order: UpgradeOrder, simulated: UpgradeRun, pods: T
             error = _find_fit_error(outcomes[key], scheduling_failures) if key in outcomes else None
             for obstacle in find_pod_obstacles(state, pod, batches[turn.node], error):
                 if obstacle.cause == "volume" and turn.outcome == REPLACED:
-                    yield obstacle._replace(why=LOST_VOLUME, remedy=KEEP_VOLUME)
+                    yield structs.replace(obstacle, why=LOST_VOLUME, remedy=KEEP_VOLUME)
                 elif not (obstacle.cause in RESOLVED_BY_UNCORDON and key in unrecovered):
                     yield obstacle
 

@@ -2,10 +2,9 @@
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
-from typing import Any
 
 from gxsim.analysis.edits.rollout_result import NodeDrift, RolloutResult
-from gxsim.analysis.edits.rollouts import summarise_rollout
+from gxsim.analysis.edits.rollouts import DriftedNodeRow, summarise_rollout
 from gxsim.analysis.inputs.rollout import export_rollout
 from gxsim.analysis.inputs.rollout_run import APPLY_AT_S, ManifestRollout
 from gxsim.analysis.placement.place import Placed, place_case
@@ -37,26 +36,26 @@ def replace_drifted_nodes(before: Placed, drifts: Sequence[DriftedNode]) -> Roll
     assert isinstance(run.drains, DriftReplacement)
     rows = tuple(_build_rows(state, run.state, run.drains))
     case = export_rollout(run)
-    model = remove_nodes_from_model(case.model, [row["node"] for row in rows if row["replaced"]])[0]
+    model = remove_nodes_from_model(case.model, [row.node for row in rows if row.replaced])[0]
     cluster = replace(case.cluster, shown_namespaces=before.case.cluster.namespaces_with_known_pods)
     result = summarise_rollout(before, run, place_case(replace(case, cluster=cluster, model=model)), lambda: start)
     return replace(result, rolled_out=False, took_s=0.0, drifts=(NodeDrift(state, rows),), orders=())
 
 
-def _build_rows(initial: ClusterState, final: ClusterState, replacement: DriftReplacement) -> Iterator[dict[str, Any]]:
+def _build_rows(initial: ClusterState, final: ClusterState, replacement: DriftReplacement) -> Iterator[DriftedNodeRow]:
     """Yield a row of ``NodeDrift.nodes`` for each node of *replacement*, which led from *initial* to *final*."""
     ends_s = {turn.node: turn.ends_s - APPLY_AT_S for turn in replacement.turns if turn.ends_s is not None}
     for node, drift in sorted(replacement.drifts.items(), key=lambda entry: entry[1].node):
         blockers = () if node in ends_s else replacement.blockers.get(node, ())
         is_unknown = bool(blockers) and all(blocker.cause.is_unknown for blocker in blockers)
-        yield {
-            "node": drift.node,
-            "pool": drift.pool.name,
-            "fields": ", ".join(drift.fields),
-            "pods": len(pods_to_move(initial, [node])),
-            "replaced": None if is_unknown else node in ends_s,
-            "ends_s": ends_s.get(node),
-            "causes": list_causes(blockers),
-            "why": describe_blockers(blockers),
-            "workloads": list_workloads(final, blockers),
-        }
+        yield DriftedNodeRow(
+            node=drift.node,
+            pool=drift.pool.name,
+            fields=", ".join(drift.fields),
+            pods=len(pods_to_move(initial, [node])),
+            replaced=None if is_unknown else node in ends_s,
+            ends_s=ends_s.get(node),
+            causes=list_causes(blockers),
+            why=describe_blockers(blockers),
+            workloads=list_workloads(final, blockers),
+        )

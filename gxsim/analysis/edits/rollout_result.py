@@ -11,6 +11,7 @@ from gxsim.simulation.results.node_pools import NewNodeRow, PoolRefusalRow
 
 if TYPE_CHECKING:
     from gxsim.analysis.edits.rollout_orders import RolloutOrders
+    from gxsim.analysis.edits.rollouts import DriftedNodeRow, HeldRolloutRow, PreemptedRow, UnreadyRolloutRow
     from gxsim.analysis.outage.impact import Impact
     from gxsim.analysis.runs.preemption import Preemptor
     from gxsim.analysis.runs.runner import SimulationStart
@@ -56,10 +57,10 @@ class NodeRemoval:
 
 @dataclass(frozen=True, slots=True)
 class NodeDrift:
-    """The outcomes for the drifted ``nodes`` of ``state``. They are rows of ``DRIFTED_NODES`` without ``loses``."""
+    """The outcomes for the drifted ``nodes`` of ``state``. Their column ``loses`` is still empty."""
 
     state: ClusterState
-    nodes: Rows
+    nodes: tuple[DriftedNodeRow, ...]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -74,9 +75,9 @@ class RolloutResult:
     is_given: bool = False
     took_s: float = 0.0
     rolled_out: bool = False
-    unready: Rows = ()
-    held: Rows = ()
-    preempted: Rows = ()
+    unready: tuple[UnreadyRolloutRow, ...] = ()
+    held: tuple[HeldRolloutRow, ...] = ()
+    preempted: tuple[PreemptedRow, ...] = ()
     preemptors: tuple[tuple[KindAndName, Preemptor], ...] = ()  # each preempted workload, and what preempts it
     new_nodes: tuple[NewNodeRow, ...] = ()
     pool_refusals: tuple[PoolRefusalRow, ...] = ()  # of the pods that stay Pending

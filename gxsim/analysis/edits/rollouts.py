@@ -4,9 +4,10 @@ from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import cache, partial
 from math import inf
-from typing import Any, NamedTuple
+from typing import Annotated, NamedTuple
 
 import numpy as np
+from msgspec import structs
 
 from gxsim.analysis.edits.rollout_orders import RolloutOrders
 from gxsim.analysis.edits.rollout_result import RolloutInterruption, RolloutResult
@@ -24,6 +25,7 @@ from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.outage.observed_run import ObservedRun
 from gxsim.analysis.outage.unprobed_starts import find_unprobed_starts
 from gxsim.analysis.placement.place import Placed
+from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.analysis.state.service_status import find_unready_services
 from gxsim.analysis.utilisation.meter import LoadMeter, has_load
@@ -34,7 +36,7 @@ from gxsim.kube.state import PENDING, pod_workload_key, top_owner
 from gxsim.kube.state.timeline import Timeline
 from gxsim.loader.case import Case
 from gxsim.model.base.object_ref import KindAndName
-from gxsim.model.base.table import Column, TableSchema
+from gxsim.model.base.table import Joined, Row, TableSchema
 from gxsim.simulation.dependencies.graph import GROUP, PROVIDER_NAMES, SERVICE, Vertex, service_vertex
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import Outage, OutageKind, find_outages, outage_candidates
@@ -49,113 +51,120 @@ from gxsim.simulation.upgrade import NodeUpgrade, blocked_s
 lazy from gxsim.analysis.outage.detectors import detect_run
 
 GIVEN_BY = ("gxsim diff", "gxsim whatif")
-REFUSED_UPDATES = TableSchema(
-    "refused_updates",
-    "Changes and new objects that the API server rejects",
-    (
-        Column("object", str, "Kind, namespace and name", "Object"),
-        Column("why", str, "Message of the API server", "Why"),
-        Column("exists", bool, "Whether the object exists and stays unchanged"),
-    ),
-    GIVEN_BY,
-)
-UNREADY_ROLLOUTS = TableSchema(
-    "unready_rollouts",
-    "Workloads with pods that do not become Ready after the change",
-    (
-        Column("workload", str, "Kind, namespace and name", "Workload"),
-        Column("stuck", bool, "Whether the rollout is stuck, so old pods keep running"),
-        Column("unready", int, "Pods that are not ready in the end", "Not ready"),
-        Column(
-            "why",
-            str,
-            "Why they are Pending, rejected or failing",
-            "Why",
-        ),
-    ),
-    GIVEN_BY,
-)
-STILL_WAITING = TableSchema(
-    "still_waiting",
-    "Workloads with pods that are Pending or rejected both before and after the change",
-    (
-        Column("workload", str, "Kind, namespace and name", "Workload"),
-        Column("pods", int, "Number of such pods", "Pods"),
-        Column("why", str, "Why they are Pending or rejected", "Why"),
-    ),
-    GIVEN_BY,
-)
-HELD_ROLLOUTS = TableSchema(
-    "held_rollouts",
-    "Workloads whose pods keep the old template, so that the new one is not tried for them",
-    (
-        Column("workload", str, "Kind, namespace and name", "Workload"),
-        Column("why", str, "What holds the rollout back", "Why"),
-    ),
-    GIVEN_BY,
-)
-PREEMPTED = TableSchema(
-    "preempted",
-    "Pods that are preempted by new pods of higher priority",
-    (
-        Column("workload", str, "Kind, namespace and name of the workload, or of a pod without one", "Workload"),
-        Column("pods", int, "Number of such pods", "Pods"),
-    ),
-    GIVEN_BY,
-)
+
+
+class RefusedUpdateRow(Row, frozen=True):
+    """Changes and new objects that the API server rejects."""
+
+    object: Annotated[str, "Kind, namespace and name", "Object"]
+    why: Annotated[Reason | str, "Message of the API server", "Why"]
+    exists: Annotated[bool, "Whether the object exists and stays unchanged"]
+
+
+REFUSED_UPDATES = TableSchema.of(RefusedUpdateRow, "refused_updates", given_by=GIVEN_BY)
+
+
+class UnreadyRolloutRow(Row, frozen=True):
+    """Workloads with pods that do not become Ready after the change."""
+
+    workload: Annotated[KindAndName, "Kind, namespace and name", "Workload"]
+    stuck: Annotated[bool, "Whether the rollout is stuck, so old pods keep running"]
+    unready: Annotated[int, "Pods that are not ready in the end", "Not ready"]
+    why: Annotated[Reason | str, "Why they are Pending, rejected or failing", "Why"]
+
+
+UNREADY_ROLLOUTS = TableSchema.of(UnreadyRolloutRow, "unready_rollouts", given_by=GIVEN_BY)
+
+
+class StillWaitingRow(Row, frozen=True):
+    """Workloads with pods that are Pending or rejected both before and after the change."""
+
+    workload: Annotated[KindAndName, "Kind, namespace and name", "Workload"]
+    pods: Annotated[int, "Number of such pods", "Pods"]
+    why: Annotated[Reason | str, "Why they are Pending or rejected", "Why"]
+
+
+STILL_WAITING = TableSchema.of(StillWaitingRow, "still_waiting", given_by=GIVEN_BY)
+
+
+class HeldRolloutRow(Row, frozen=True):
+    """Workloads whose pods keep the old template, so that the new one is not tried for them."""
+
+    workload: Annotated[KindAndName, "Kind, namespace and name", "Workload"]
+    why: Annotated[str, "What holds the rollout back", "Why"]
+
+
+HELD_ROLLOUTS = TableSchema.of(HeldRolloutRow, "held_rollouts", given_by=GIVEN_BY)
+
+
+class PreemptedRow(Row, frozen=True):
+    """Pods that are preempted by new pods of higher priority."""
+
+    workload: Annotated[KindAndName, "Kind, namespace and name of the workload, or of a pod without one", "Workload"]
+    pods: Annotated[int, "Number of such pods", "Pods"]
+
+
+PREEMPTED = TableSchema.of(PreemptedRow, "preempted", given_by=GIVEN_BY)
 POSSIBLE_DEPENDENCY, NO_READINESS_PROBE = "possible_dependency", "no_readiness_probe"
-INTERRUPTED = TableSchema(
-    "interrupted_services",
-    "Services that are down during or after the change: they have no ready endpoint, or a dependency is down. "
-    "Others may go down, because they may call one that is down, or have pods that do not listen yet",
-    (
-        Column("service", str, "Namespace and name of the Service", "Service"),
-        Column("none_s", float, "Downtime; inf: permanent; empty: until a later change", "Downtime"),
-        Column("for_good", bool, "Whether the outage is permanent"),
-        Column("effect", str, "down or at_risk"),
-        Column("risk", str, "possible_dependency, or no_readiness_probe with an assumed none_s; empty if it is down"),
-    ),
-    GIVEN_BY,
-)
-DRAIN_OBSTACLES = TableSchema(
-    "drain_obstacles",
-    "Blockers and side effects of draining the removed nodes",
-    (
-        Column("node", str, "Name of the node", "Node"),
-        Column("pod", str, "Namespace and name of the pod; empty: no pod is the cause", "Pod"),
-        Column("why", str, "What becomes of it", "Why"),
-        Column("blocks", bool, "Whether it blocks the drain"),
-        Column("cause", str, "The cause in a word or two, as in the table obstacles of gxsim drain"),
-        Column("remedy", str, "How to fix it; empty if the cause does not determine that"),
-    ),
-    GIVEN_BY,
-)
-DRAIN_GAPS = TableSchema(
-    "drain_gaps",
-    "Services that are down temporarily while removed nodes are drained",
-    (
-        Column("service", str, "Namespace and name of the Service", "Service"),
-        Column("none_s", float, "Time without a ready endpoint", "Downtime"),
-    ),
-    GIVEN_BY,
-)
-DRIFTED_NODES = TableSchema(
-    "drifted_nodes",
-    "Nodes that no longer match their NodePool, and their replacement by Karpenter. Only for clusters with node pools",
-    (
-        Column("node", str, "Name of the node", "Node"),
-        Column("pool", str, "Its NodePool", "Pool"),
-        Column("fields", str, "The fields of the NodePool that it no longer matches", "Changed"),
-        Column("pods", int, "Its pods, without DaemonSet and static pods", "Pods"),
-        Column("replaced", bool, "Whether Karpenter drains and deletes it; empty: unknown"),
-        Column("ends_s", float, "Time from the change until it is deleted; empty: it stays"),
-        Column("causes", str, "Why it stays, as in the table scale_down"),
-        Column("why", str, "The causes in words"),
-        Column("workloads", str, "The workloads whose pods keep it"),
-        Column("loses", str, "Local data and work that are lost with it"),
-    ),
-    GIVEN_BY,
-)
+
+
+class InterruptedServiceRow(Row, frozen=True):
+    """Services that are down during or after the change: they have no ready endpoint, or a dependency is down.
+    Others may go down, because they may call one that is down, or have pods that do not listen yet.
+    """
+
+    service: Annotated[str, "Namespace and name of the Service", "Service"]
+    none_s: Annotated[float | None, "Downtime; inf: permanent; empty: until a later change", "Downtime"]
+    for_good: Annotated[bool, "Whether the outage is permanent"]
+    effect: Annotated[str, "down or at_risk"]
+    risk: Annotated[str, "possible_dependency, or no_readiness_probe with an assumed none_s; empty if it is down"]
+
+
+INTERRUPTED = TableSchema.of(InterruptedServiceRow, "interrupted_services", given_by=GIVEN_BY)
+
+
+class DrainObstacleRow(Row, frozen=True):
+    """Blockers and side effects of draining the removed nodes."""
+
+    node: Annotated[str, "Name of the node", "Node"]
+    pod: Annotated[str, "Namespace and name of the pod; empty: no pod is the cause", "Pod"]
+    why: Annotated[Reason | str, "What becomes of it", "Why"]
+    blocks: Annotated[bool, "Whether it blocks the drain"]
+    cause: Annotated[str, "The cause in a word or two, as in the table obstacles of gxsim drain"]
+    remedy: Annotated[Proposal | str, "How to fix it; empty if the cause does not determine that"]
+
+
+DRAIN_OBSTACLES = TableSchema.of(DrainObstacleRow, "drain_obstacles", given_by=GIVEN_BY)
+
+
+class DrainGapRow(Row, frozen=True):
+    """Services that are down temporarily while removed nodes are drained."""
+
+    service: Annotated[str, "Namespace and name of the Service", "Service"]
+    none_s: Annotated[float | None, "Time without a ready endpoint", "Downtime"]
+
+
+DRAIN_GAPS = TableSchema.of(DrainGapRow, "drain_gaps", given_by=GIVEN_BY)
+
+
+class DriftedNodeRow(Row, frozen=True):
+    """Nodes that no longer match their NodePool, and their replacement by Karpenter. Only for clusters with node
+    pools.
+    """
+
+    node: Annotated[str, "Name of the node", "Node"]
+    pool: Annotated[str, "Its NodePool", "Pool"]
+    fields: Annotated[str, "The fields of the NodePool that it no longer matches", "Changed"]
+    pods: Annotated[int, "Its pods, without DaemonSet and static pods", "Pods"]
+    replaced: Annotated[bool | None, "Whether Karpenter drains and deletes it; empty: unknown"]
+    ends_s: Annotated[float | None, "Time from the change until it is deleted; empty: it stays"]
+    causes: Annotated[str, "Why it stays, as in the table scale_down"]
+    why: Annotated[str, "The causes in words"]
+    workloads: Annotated[Joined, "The workloads whose pods keep it"]
+    loses: Annotated[str, "Local data and work that are lost with it"] = ""
+
+
+DRIFTED_NODES = TableSchema.of(DriftedNodeRow, "drifted_nodes", given_by=GIVEN_BY)
 
 
 class UnstartedPods(NamedTuple):
@@ -194,18 +203,18 @@ def summarise_rollout(
     missing_before, missing_after = _find_missing_pods(before), _find_missing_pods(placed)
     reasons = _find_image_pull_errors(placed) | {name: missing.why for name, missing in missing_after.items()}
     unready = [
-        {
-            "workload": KindAndName.of(owner.full_key),
-            "stuck": is_update,
-            "unready": pods,
-            "why": rejection or reasons.get(KindAndName.of(owner.full_key), ""),
-        }
+        UnreadyRolloutRow(
+            workload=KindAndName.of(owner.full_key),
+            stuck=is_update,
+            unready=pods,
+            why=rejection or reasons.get(KindAndName.of(owner.full_key), ""),
+        )
         for owner, pods, is_update, rejection in (run.find_unready() if run else ())
     ]
-    named = {row["workload"] for row in unready}
+    named = {row.workload for row in unready}
     for name, missing in missing_after.items():
         if name not in named and (increase := missing.pods - missing_before.get(name, NONE_MISSING).pods) > 0:
-            unready.append({"workload": name, "stuck": False, "unready": increase, "why": missing.why})
+            unready.append(UnreadyRolloutRow(workload=name, stuck=False, unready=increase, why=missing.why))
     preempted = run.count_preempted() if run else {}
     return RolloutResult(
         placed=placed,
@@ -214,10 +223,10 @@ def summarise_rollout(
         took_s=run.duration_s if run else 0.0,
         unready=tuple(unready),
         held=tuple(
-            {"workload": KindAndName.of(owner.full_key), "why": why}
+            HeldRolloutRow(workload=KindAndName.of(owner.full_key), why=why)
             for owner, why in (run.find_held_back() if run else ())
         ),
-        preempted=tuple({"workload": subject, "pods": pods} for subject, pods in preempted.items()),
+        preempted=tuple(PreemptedRow(workload=subject, pods=pods) for subject, pods in preempted.items()),
         preemptors=tuple(run.list_preemptors()) if run else (),
         new_nodes=tuple(new_node_rows(run.state)) if run else (),
         pool_refusals=tuple(final_refusal_table(run.state).records()) if run else (),
@@ -231,18 +240,18 @@ def summarise_rollout(
     )
 
 
-def build_interrupted_rows(change: RolloutResult) -> Iterator[dict[str, Any]]:
+def build_interrupted_rows(change: RolloutResult) -> Iterator[InterruptedServiceRow]:
     """Yield the rows of ``INTERRUPTED``. A Service has one for its outage, and one for each risk."""
     down, at_risk = Effect.DOWN.value, Effect.AT_RISK.value
     for gap in change.interrupted:
         none_s = gap.downtime_s if gap.is_permanent else gap.observed_s
-        yield {"service": gap.name, "none_s": none_s, "for_good": gap.is_permanent, "effect": down, "risk": ""}
+        yield InterruptedServiceRow(service=gap.name, none_s=none_s, for_good=gap.is_permanent, effect=down, risk="")
     permanent = {gap.name for gap in change.interrupted if gap.is_permanent}
     risks = [(gap.name, gap.observed_s, POSSIBLE_DEPENDENCY) for gap in change.possible_interruptions]
     risks += ((name, ASSUMED_START_S, NO_READINESS_PROBE) for name in change.unprobed)
     for name, downtime_s, risk in risks:
         if name not in permanent:
-            yield {"service": name, "none_s": downtime_s, "for_good": False, "effect": at_risk, "risk": risk}
+            yield InterruptedServiceRow(service=name, none_s=downtime_s, for_good=False, effect=at_risk, risk=risk)
 
 
 def _find_possible_interruptions(health: Health, caused: Sequence[RolloutInterruption]) -> list[RolloutInterruption]:
@@ -303,18 +312,18 @@ def _find_image_pull_errors(placed: Placed) -> dict[KindAndName, str]:
     return reasons
 
 
-def build_still_waiting_rows(before: Placed, after: Placed) -> Iterator[dict[str, Any]]:
+def build_still_waiting_rows(before: Placed, after: Placed) -> Iterator[StillWaitingRow]:
     """Yield a ``STILL_WAITING`` row for each workload with Pending or rejected pods both *before* and *after*."""
     missing_before = _find_missing_pods(before)
     for name, missing in (_find_missing_pods(after) if missing_before else {}).items():
         if name in missing_before:
-            yield {"workload": name, "pods": min(missing.pods, missing_before[name].pods), "why": missing.why}
+            yield StillWaitingRow(workload=name, pods=min(missing.pods, missing_before[name].pods), why=missing.why)
 
 
 def _find_missing_pods(placed: Placed) -> dict[KindAndName, UnstartedPods]:
     """Return the Pending or rejected pods of each workload."""
     state, missing = placed.state, dict[KindAndName, UnstartedPods]()
-    reasons = {row["workload"]: row["diagnosis"] for row in pending_pods_table(state, placed.case.profile).typed_rows()}
+    reasons = {row.workload: row.diagnosis for row in pending_pods_table(state, placed.case.profile).records()}
     entries = [
         (
             workload_cell(state, pod),
@@ -326,10 +335,10 @@ def _find_missing_pods(placed: Placed) -> dict[KindAndName, UnstartedPods]:
     ]
     rejected = placed.refused()
     owners = {f"{owner.kind} {owner.key}": index for index, owner in enumerate(state.owners if len(rejected) else ())}
-    for row in rejected.typed_rows():
-        top = state.owners[top_owner(state, owners[f"{row['kind']} {row['workload']}"])]
-        rejection = Reason.rejected(row["why"].message, row["why"].denial)
-        entries.append((KindAndName.of(top.full_key), row["missing"], rejection, True))
+    for row in rejected.records():
+        top = state.owners[top_owner(state, owners[f"{row.kind} {row.workload}"])]
+        rejection = Reason.rejected(row.why.message, row.why.denial)
+        entries.append((KindAndName.of(top.full_key), row.missing, rejection, True))
     for name, pods, why, is_rejected in entries:
         missing[name] = UnstartedPods(missing.get(name, NONE_MISSING).pods + pods, why, is_rejected)
     return missing
@@ -370,16 +379,16 @@ def find_degraded_workloads(placed: Placed) -> set[KindAndName]:
     return {*_find_missing_pods(placed), *(workload_cell(placed.state, pod) for pod in unready)}
 
 
-def _still_unready(steps: Sequence[RolloutResult]) -> list[dict[str, Any]]:
+def _still_unready(steps: Sequence[RolloutResult]) -> list[UnreadyRolloutRow]:
     """Return the ``unready`` rows of all *steps* for the workloads that still lack Ready pods after the last step."""
     missing, degraded = _find_missing_pods(steps[-1].placed), find_degraded_workloads(steps[-1].placed)
-    rows = {row["workload"]: row for step in steps for row in step.unready if row["workload"] in degraded}
+    rows = {row.workload: row for step in steps for row in step.unready if row.workload in degraded}
     for name in rows.keys() & missing.keys():
         why = missing[name].why
-        if rows[name]["unready"] or not missing[name].is_rejected:
-            rows[name] = {**rows[name], "unready": missing[name].pods, "why": why}
+        if rows[name].unready or not missing[name].is_rejected:
+            rows[name] = structs.replace(rows[name], unready=missing[name].pods, why=why)
         elif isinstance(why, Reason) and why.denial:  # a later step may have changed what rejects them
-            rows[name] = {**rows[name], "why": Reason.rejected(why.denial.problem, why.denial)}
+            rows[name] = structs.replace(rows[name], why=Reason.rejected(why.denial.problem, why.denial))
     return list(rows.values())
 
 

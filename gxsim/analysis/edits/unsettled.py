@@ -19,11 +19,11 @@ def notes_on_unsettled(
     """Yield a note on each object that the *steps* have not fully changed in the final cluster *placed*."""
     for key in rejected:
         yield unsettled_note(key, GapReason.UNFINISHED_CHANGE, "the API server rejects it")
-    held = {row["workload"].key for step in steps for row in step.held}
+    held = {row.workload.key for step in steps for row in step.held}
     for workload in placed.state.cluster.workloads:
         if workload.full_key in held and (why := explain_held_back(workload)):
             yield unsettled_note(workload.full_key, GapReason.UNFINISHED_CHANGE, why)
-    is_stuck = {row["workload"]: row["stuck"] for step in steps for row in step.unready}
+    is_stuck = {row.workload: row.stuck for step in steps for row in step.unready}
     degraded = find_degraded_workloads(placed) if is_stuck else set()
     for name in sorted(degraded.intersection(is_stuck), key=str):
         if is_stuck[name]:

@@ -3,8 +3,10 @@
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator
 from operator import itemgetter
+from typing import Annotated
 
 import numpy as np
+from msgspec import structs
 
 from gxsim.analysis.outage.effects import Effect, FailedJob, FailedPod
 from gxsim.analysis.outage.impact import Impact, object_ref
@@ -19,7 +21,7 @@ from gxsim.kube.state.selection import one_off_pods
 from gxsim.kube.state.timeline import Timeline
 from gxsim.model.base.notes import ABOUT_RUN_TIMES, UNKNOWN
 from gxsim.model.base.object_ref import ObjectRef
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.k8s.job import FAILURE_TARGET
 from gxsim.model.k8s.names import is_in_namespace
 from gxsim.simulation.results.cron_jobs import CronJobRow, job_tables
@@ -33,27 +35,28 @@ JOB_FAILURE_FIELDS = {  # the Job field behind each reason of the condition Fail
     "MaxFailedIndexesExceeded": "maxFailedIndexes",
 }
 
-FAILED_JOBS = TableSchema(
-    "failed_jobs",
-    "Jobs that fail permanently because of the failure",
-    (
-        Column("job", str, "Namespace and name of the Job, or of its CronJob"),
-        Column("failed_s", float, "When it fails"),
-        Column("decided_by", str, "The field of the Job that makes it fail, such as backoffLimit"),
-        Column("still_runs", bool, "Whether it is still running when the failure begins; empty if unknown"),
-    ),
-    given_by=("gxsim lose",),
-)
-FAILED_PODS = TableSchema(
-    "failed_pods",
-    "Run-to-completion pods without a Job that fail because of the failure",
-    (
-        Column("pod", str, "Namespace and name of the pod"),
-        Column("controller", str, "Kind, namespace and name of its controller, if any"),
-        Column("controller_kind", str, "Kind of its controller"),
-    ),
-    given_by=("gxsim lose",),
-)
+
+class FailedJobRow(Row, frozen=True):
+    """Jobs that fail permanently because of the failure."""
+
+    job: Annotated[str, "Namespace and name of the Job, or of its CronJob"]
+    failed_s: Annotated[float, "When it fails"]
+    decided_by: Annotated[str, "The field of the Job that makes it fail, such as backoffLimit"]
+    still_runs: Annotated[bool | None, "Whether it is still running when the failure begins; empty if unknown"]
+
+
+FAILED_JOBS = TableSchema.of(FailedJobRow, "failed_jobs", given_by=("gxsim lose",))
+
+
+class FailedPodRow(Row, frozen=True):
+    """Run-to-completion pods without a Job that fail because of the failure."""
+
+    pod: Annotated[str, "Namespace and name of the pod"]
+    controller: Annotated[str, "Kind, namespace and name of its controller, if any"]
+    controller_kind: Annotated[str, "Kind of its controller"]
+
+
+FAILED_PODS = TableSchema.of(FailedPodRow, "failed_pods", given_by=("gxsim lose",))
 
 
 def job_failure_events(events: Iterable[Event]) -> Iterator[Event]:
@@ -71,17 +74,21 @@ def job_failure_events(events: Iterable[Event]) -> Iterator[Event]:
 
 def detect_failed_jobs(run: ObservedRun) -> Iterator[Impact]:
     """Yield the Jobs that fail permanently, and the run-to-completion pods without a Job that fail."""
-    for job in run.derive(failed_jobs_table).rows():
-        subject = run.derive(_index_cron_jobs).get(job["job"], object_ref(job["job"], "Job"))
+    for job in run.derive(failed_jobs_table).records():
+        subject = run.derive(_index_cron_jobs).get(job.job, object_ref(job.job, "Job"))
         yield Impact(
-            subject, Effect.JOB_FAILS, job["decided_by"], FailedJob(job["job"], job["still_runs"]), extra_details=job
+            subject,
+            Effect.JOB_FAILS,
+            job.decided_by,
+            FailedJob(job.job, job.still_runs),
+            extra_details=structs.asdict(job),
         )
-    for pod in failed_pods_table(run.timeline, float(np.nextafter(run.from_s, 0.0)), run.namespace).rows():
+    for pod in failed_pods_table(run.timeline, float(np.nextafter(run.from_s, 0.0)), run.namespace).records():
         yield Impact(
-            object_ref(pod["pod"], "Pod"),
+            object_ref(pod.pod, "Pod"),
             Effect.POD_DELETED,
-            payload=FailedPod(pod["controller_kind"]),
-            extra_details=pod,
+            payload=FailedPod(pod.controller_kind),
+            extra_details=structs.asdict(pod),
         )
 
 
@@ -92,20 +99,20 @@ def _index_cron_jobs(run: ObservedRun) -> dict[str, ObjectRef]:
     return {job.key: ObjectRef(*owners[job.parent].full_key) for job in started}
 
 
-def failed_jobs_table(run: ObservedRun) -> Table:
+def failed_jobs_table(run: ObservedRun) -> Table[FailedJobRow]:
     """Tabulate the Jobs that fail permanently in *run* but not in its baseline."""
     certain = _find_job_failures(run, run.timeline)
     possible = _find_possible_job_failures(run) if isinstance(run, SimulatedFailure) else {}
     in_baseline = set[str]()
     if (certain or possible) and run.baseline:
         in_baseline = {event.name for event in job_failure_events(run.baseline.timeline.events)}
-    return FAILED_JOBS.table(
-        {
-            "job": name,
-            "failed_s": event.time_s,
-            "decided_by": JOB_FAILURE_FIELDS[event.reason],
-            "still_runs": True if name in certain else None,
-        }
+    return FAILED_JOBS.build(
+        FailedJobRow(
+            job=name,
+            failed_s=event.time_s,
+            decided_by=JOB_FAILURE_FIELDS[event.reason],
+            still_runs=True if name in certain else None,
+        )
         for name, event in sorted({**possible, **certain}.items(), key=itemgetter(0))
         if name not in in_baseline
     )
@@ -169,7 +176,7 @@ def _count_job_problems(
     return problems
 
 
-def failed_pods_table(timeline: Timeline, lost_s: float, namespace: str = "") -> Table:
+def failed_pods_table(timeline: Timeline, lost_s: float, namespace: str = "") -> Table[FailedPodRow]:
     """Tabulate the run-to-completion pods that ran at *lost_s* and are failed, deleted or cut off at the end."""
     state = timeline.state
     was_running = (timeline.at("pod_phase", lost_s) == PHASE_RUNNING) & (timeline.at("pod_terminating", lost_s) == 0)
@@ -186,13 +193,11 @@ def failed_pods_table(timeline: Timeline, lost_s: float, namespace: str = "") ->
             owner = unsimulated_owner(state, pod)
             kind = owner.kind if owner else ""
             rows.append(
-                {
-                    "pod": state.pod_key(pod),
-                    "controller": describe_unsimulated_owner(state, pod),
-                    "controller_kind": kind,
-                }
+                FailedPodRow(
+                    pod=state.pod_key(pod), controller=describe_unsimulated_owner(state, pod), controller_kind=kind
+                )
             )
-    return FAILED_PODS.table(rows)
+    return FAILED_PODS.build(rows)
 
 
 def is_recreated_with_node(state: ClusterState, pod: int) -> bool:

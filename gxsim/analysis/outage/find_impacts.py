@@ -29,6 +29,7 @@ from gxsim.analysis.outage.impact_classes import ImpactClassifier, Route
 from gxsim.analysis.outage.races import (
     JUDGED_OUTAGES,
     SERVICE_OUTCOMES,
+    RaceRow,
     find_blocked_share,
     find_outage_share,
     find_pending_share,
@@ -289,14 +290,14 @@ def denial_impact(link: DeniedConnectionRow, namespace: str) -> Impact:
     )
 
 
-def race_impacts(races: Table) -> Iterator[Impact]:
+def race_impacts(races: Table[RaceRow]) -> Iterator[Impact]:
     """Yield an impact for each outcome in the table *races*, which depends on the order in which pods are scheduled."""
-    for race in races.rows():
-        effect = Effect.MAY_GO_DOWN if race["outcome"] in SERVICE_OUTCOMES else Effect.DEPENDS_ON_ORDER
-        yield Impact(object_ref(race["object"], race["kind"]), effect, Reason(ReasonCode.SCHEDULING_ORDER))
+    for race in races.records():
+        effect = Effect.MAY_GO_DOWN if race.outcome in SERVICE_OUTCOMES else Effect.DEPENDS_ON_ORDER
+        yield Impact(object_ref(race.object, race.kind), effect, Reason(ReasonCode.SCHEDULING_ORDER))
 
 
-def with_order_shares(impacts: Sequence[Impact], races: Table) -> tuple[Impact, ...]:
+def with_order_shares(impacts: Sequence[Impact], races: Table[RaceRow]) -> tuple[Impact, ...]:
     """Give each of *impacts* that only some scheduling orders cause its share, from the table *races*."""
     if not len(races):
         return tuple(impacts)

@@ -5,13 +5,13 @@ from collections import Counter
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from enum import IntEnum
-from typing import Any
+from typing import Annotated, Any
 
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.effects import Effect, Meaning, MissingPods, Pauses, Payload, PodObstacle, StoreLoss
 from gxsim.analysis.outage.races import OrderShare
 from gxsim.model.base.object_ref import ObjectRef
-from gxsim.model.base.table import Column, Table, TableSchema, TypedCell
+from gxsim.model.base.table import Row, Table, TableSchema, TypedCell
 from gxsim.simulation.dependencies.graph import CHANNEL, CONTROL_PLANE, DNS, ENTRY, GROUP, PATH, SERVICE, Vertex
 from gxsim.simulation.dependencies.outages import Outage
 from gxsim.simulation.dependencies.root_cause import CausalStep
@@ -359,45 +359,48 @@ def is_election(impact: Impact) -> bool:
     return is_quorum and impact.downtime_s is not None and impact.downtime_s <= MAX_ELECTION_S
 
 
-IMPACTS = TableSchema(
-    "impacts",
-    "What happens to each affected object, worst first. The verdict of the answer follows from these rows",
-    (
-        Column("object", str, "Namespace and name of the object. A host has the namespace of its route"),
-        Column("kind", str, "Kind of the object, such as Host, Service, Deployment, ConsensusGroup or ControlPlane"),
-        Column("impact_class", str, "critical, ordinary or background"),
-        Column("entry_point", bool, "Whether it is a host, a route or a LoadBalancer Service"),
-        Column("effect", str, "What happens to it, such as down, at_risk, pods_missing or data_lost"),
-        Column("verdict", str, "The verdict that this row alone gives"),
-        Column("downtime_s", float, "How long the effect lasts; inf if permanent; empty if unknown or not applicable"),
-        Column("permanent", bool, "Whether it lasts until someone intervenes"),
-        Column("reason", str, "Code of the reason, such as only_pod_affected; empty if it has none"),
-        Column("message", str, "The reason in words"),
-        Column("depends_on", str, "The Service, quorum or storage whose outage causes it, if any"),
-        Column("preexisting", bool, "Whether it is so without the failure"),
-    ),
-    given_by=("gxsim lose", "gxsim drain", "gxsim drain --all", "gxsim run"),
+class ImpactSummaryRow(Row, frozen=True):
+    """What happens to each affected object, worst first. The verdict of the answer follows from these rows."""
+
+    object: Annotated[ObjectRef, "Namespace and name of the object. A host has the namespace of its route"]
+    kind: Annotated[str, "Kind of the object, such as Host, Service, Deployment, ConsensusGroup or ControlPlane"]
+    impact_class: Annotated[ImpactClass, "critical, ordinary or background"]
+    entry_point: Annotated[bool, "Whether it is a host, a route or a LoadBalancer Service"]
+    effect: Annotated[str, "What happens to it, such as down, at_risk, pods_missing or data_lost"]
+    verdict: Annotated[str, "The verdict that this row alone gives"]
+    downtime_s: Annotated[
+        float | None, "How long the effect lasts; inf if permanent; empty if unknown or not applicable"
+    ]
+    permanent: Annotated[bool, "Whether it lasts until someone intervenes"]
+    reason: Annotated[str, "Code of the reason, such as only_pod_affected; empty if it has none"]
+    message: Annotated[str, "The reason in words"]
+    depends_on: Annotated[ObjectRef | str, "The Service, quorum or storage whose outage causes it, if any"]
+    preexisting: Annotated[bool, "Whether it is so without the failure"]
+
+
+IMPACTS = TableSchema.of(
+    ImpactSummaryRow, "impacts", given_by=("gxsim lose", "gxsim drain", "gxsim drain --all", "gxsim run")
 )
 
 
-def impact_row(impact: Impact) -> dict[str, Any]:
+def impact_row(impact: Impact) -> ImpactSummaryRow:
     """Return the row of the table ``impacts``."""
-    return {
-        "object": impact.object,
-        "kind": impact.object.kind,
-        "impact_class": impact.impact_class,
-        "entry_point": impact.is_entry_point,
-        "effect": impact.effect.value,
-        "verdict": str(impact.verdict),
-        "downtime_s": impact.downtime_s,
-        "permanent": impact.is_permanent,
-        "reason": impact.reason.code.name.lower() if isinstance(impact.reason, Reason) else "",
-        "message": brief_text(impact.reason),
-        "depends_on": impact.dependency or "",
-        "preexisting": impact.is_preexisting,
-    }
+    return ImpactSummaryRow(
+        object=impact.object,
+        kind=impact.object.kind,
+        impact_class=impact.impact_class,
+        entry_point=impact.is_entry_point,
+        effect=impact.effect.value,
+        verdict=str(impact.verdict),
+        downtime_s=impact.downtime_s,
+        permanent=impact.is_permanent,
+        reason=impact.reason.code.name.lower() if isinstance(impact.reason, Reason) else "",
+        message=brief_text(impact.reason),
+        depends_on=impact.dependency or "",
+        preexisting=impact.is_preexisting,
+    )
 
 
-def impacts_table(impacts: Iterable[Impact]) -> Table:
+def impacts_table(impacts: Iterable[Impact]) -> Table[ImpactSummaryRow]:
     """Build the table ``impacts``."""
-    return IMPACTS.table(map(impact_row, impacts))
+    return IMPACTS.build(map(impact_row, impacts))

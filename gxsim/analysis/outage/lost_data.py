@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator, Sequence
 from functools import cached_property
-from typing import Any
+from typing import Annotated
 
 import numpy as np
 
@@ -17,23 +17,24 @@ from gxsim.kube.state.volume_nodes import describe_volume_topology, disk_nodes
 from gxsim.loader.operators.storage_systems import find_storage_system
 from gxsim.model.base.notes import UNKNOWN, Gap, GapReason, Note
 from gxsim.model.base.object_ref import ObjectRef
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.k8s.cluster import Cluster, Volume
 from gxsim.model.k8s.names import split_key
 from gxsim.model.k8s.volume_drivers import is_attachment_assumed, is_exclusive
 from gxsim.util.units import listed
 
 GIVEN_BY = ("gxsim lose",)
-LOCAL_VOLUMES = TableSchema(
-    "local_volumes",
-    "Local volumes on the failed nodes; their data is unavailable, and lost if the disk is",
-    (
-        Column("claim", str, "Namespace and name of the PersistentVolumeClaim"),
-        Column("node", str, "The failed nodes that hold the data"),
-        Column("size_bytes", int, "Size of the volume"),
-    ),
-    GIVEN_BY,
-)
+
+
+class LocalVolumeRow(Row, frozen=True):
+    """Local volumes on the failed nodes; their data is unavailable, and lost if the disk is."""
+
+    claim: Annotated[str, "Namespace and name of the PersistentVolumeClaim"]
+    node: Annotated[str, "The failed nodes that hold the data"]
+    size_bytes: Annotated[int, "Size of the volume"]
+
+
+LOCAL_VOLUMES = TableSchema.of(LocalVolumeRow, "local_volumes", given_by=GIVEN_BY)
 
 
 class LostData:
@@ -78,17 +79,17 @@ class LostData:
         """Return True if it is only assumed which nodes can reach a volume of *pods*."""
         return any(self.pvcs_with_assumed_topology.intersection(persistent_pvc_keys(self.state, pod)) for pod in pods)
 
-    def local_volumes_table(self) -> Table:
+    def local_volumes_table(self) -> Table[LocalVolumeRow]:
         """Tabulate the bound PVs whose data is stored only on the failed nodes."""
-        state, rows = self.failure.start.state, list[dict[str, Any]]()
+        state, rows = self.failure.start.state, []
         for key, volume in self._bound_volumes():
             nodes = disk_nodes(state, volume)
             nodes = nodes if set(nodes) <= set(self.failure.nodes) else []
             nodes = nodes or self.sole_replica_nodes.get(volume.name) or []
             if nodes:
                 names = ", ".join(state.nodes[node].name for node in nodes)
-                rows.append({"claim": key, "node": names, "size_bytes": volume.size_bytes})
-        return LOCAL_VOLUMES.table(rows)
+                rows.append(LocalVolumeRow(claim=key, node=names, size_bytes=volume.size_bytes))
+        return LOCAL_VOLUMES.build(rows)
 
     def _bound_volumes(self) -> Iterator[tuple[str, Volume]]:
         """Yield the key and the PV of each PVC that was bound at time 0."""

@@ -2,7 +2,7 @@
 
 from collections import Counter
 from collections.abc import Iterator
-from typing import NamedTuple
+from typing import Annotated, NamedTuple
 
 import numpy as np
 
@@ -21,28 +21,31 @@ from gxsim.kube.kubelet.node_local_data import (
     host_paths,
 )
 from gxsim.kube.state import NO_OWNER, ClusterState, pod_workload_key
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 
-HOST_PATHS = TableSchema(
-    "host_paths",
-    "hostPath directories on the failed nodes whose pods restart elsewhere without their data",
-    (
-        Column("workload", str, "Namespace and name of the workload"),
-        Column("node", str, "The failed node"),
-        Column("path", str, "Path of the directory"),
-    ),
-    given_by=("gxsim lose",),
-)
-EMPTY_DIRS = TableSchema(
-    "empty_dirs",
-    "emptyDir data that is lost, excluding caches and scratch space; an empty path means the container's file system",
-    (
-        Column("workload", str, "Namespace and name of the workload"),
-        Column("node", str, "The failed node"),
-        Column("path", str, "Path of the directory in the container"),
-    ),
-    given_by=("gxsim lose",),
-)
+
+class HostPathRow(Row, frozen=True):
+    """hostPath directories on the failed nodes whose pods restart elsewhere without their data."""
+
+    workload: Annotated[str, "Namespace and name of the workload"]
+    node: Annotated[str, "The failed node"]
+    path: Annotated[str, "Path of the directory"]
+
+
+HOST_PATHS = TableSchema.of(HostPathRow, "host_paths", given_by=("gxsim lose",))
+
+
+class EmptyDirRow(Row, frozen=True):
+    """emptyDir data that is lost, excluding caches and scratch space; an empty path means the container's file
+    system.
+    """
+
+    workload: Annotated[str, "Namespace and name of the workload"]
+    node: Annotated[str, "The failed node"]
+    path: Annotated[str, "Path of the directory in the container"]
+
+
+EMPTY_DIRS = TableSchema.of(EmptyDirRow, "empty_dirs", given_by=("gxsim lose",))
 
 
 class LostFiles(NamedTuple):
@@ -103,18 +106,23 @@ def find_cleared_empty_dirs(run: ObservedRun) -> dict[int, list[str]]:
     return cleared
 
 
-def lost_files_table(run: ObservedRun, effect: Effect) -> Table:
-    """Build the table ``empty_dirs`` for the *effect* STARTS_EMPTY, or ``host_paths`` for LEAVES_FILES."""
-    state, rows = run.state, []
+def empty_dirs_table(run: ObservedRun) -> Table[EmptyDirRow]:
+    """Build the table ``empty_dirs``."""
+    return EMPTY_DIRS.build(EmptyDirRow(*place) for place in _list_lost_paths(run, Effect.STARTS_EMPTY))
+
+
+def host_paths_table(run: ObservedRun) -> Table[HostPathRow]:
+    """Build the table ``host_paths``. The pods on a node share a hostPath, so they share a row."""
+    return HOST_PATHS.build(HostPathRow(*place) for place in dict.fromkeys(_list_lost_paths(run, Effect.LEAVES_FILES)))
+
+
+def _list_lost_paths(run: ObservedRun, effect: Effect) -> Iterator[tuple[str, str, str]]:
+    """Yield the workload, node and path of each directory that is lost with *effect*."""
+    state = run.state
     for files in run.derive(find_lost_files):
-        if files.effect is not effect:
-            continue
-        workload, node = pod_workload_key(state, files.pod), state.nodes[state.pod_node[files.pod]].name
-        for path in files.paths:
-            row = {"workload": workload, "node": node, "path": path}
-            if effect is Effect.STARTS_EMPTY or row not in rows:  # the pods on a node share a hostPath
-                rows.append(row)
-    return (EMPTY_DIRS if effect is Effect.STARTS_EMPTY else HOST_PATHS).table(rows)
+        if files.effect is effect:
+            workload, node = pod_workload_key(state, files.pod), state.nodes[state.pod_node[files.pod]].name
+            yield from ((workload, node, path) for path in files.paths)
 
 
 def _leaves_node(run: ObservedRun, pod: int) -> bool:
@@ -145,7 +153,7 @@ def _count_restarting_pods(run: ObservedRun) -> Counter[str]:
     """Count the stopped pods by workload, without those that are never replaced after a failure."""
     restarting = Counter(pod_workload_key(run.state, pod) for pod in {*run.stopped_pods, *run.pods_to_evict})
     if isinstance(run, SimulatedFailure):
-        for row in run.derive(missing_pods_table).rows():
-            if row["for_good"]:
-                restarting[row["workload"]] -= row["pods"]
+        for row in run.derive(missing_pods_table).records():
+            if row.for_good:
+                restarting[row.workload] -= row.pods
     return restarting

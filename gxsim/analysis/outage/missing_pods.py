@@ -3,7 +3,9 @@
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator
 from functools import cached_property
-from typing import Any
+from typing import Annotated
+
+from msgspec import structs
 
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.effects import Effect, MissingPods
@@ -21,7 +23,7 @@ from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import NO_OWNER, pod_workload_key
 from gxsim.loader.source_locations import SourceLocations
 from gxsim.model.base.object_ref import ObjectRef
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.k8s.cluster import SCALABLE_KINDS
 from gxsim.model.k8s.denial import QUOTA_EXCEEDED, WEBHOOK
 from gxsim.model.k8s.names import is_in_namespace, split_key
@@ -32,21 +34,21 @@ from gxsim.simulation.reasons.causes import ADMISSION_CAUSES
 from gxsim.simulation.results.pod_reasons import owner_blocker
 from gxsim.simulation.results.unrecovered import UnrecoveredRow
 
-MISSING_PODS = TableSchema(
-    "missing_pods",
-    "Pods that are not replaced, excluding those that only wait for their node to be repaired",
-    (
-        Column("workload", str, "Namespace and name of the workload"),
-        Column("kind", str, "Kind of the workload"),
-        Column("pods", int, "Number of pods missing for this reason"),
-        Column("for_good", bool, "Whether they stay missing even after repair"),
-        Column("cause", str, "Category of the cause, as in the table unrecovered"),
-        Column("why", str, "Explanation, with field, file and line if admission rejects the pods"),
-        Column("leaves", str, "State of their consensus group, if it has no member to spare"),
-        Column("is_outage", bool, "Whether this is why the Service or workload is down at the end"),
-    ),
-    given_by=("gxsim lose",),
-)
+
+class MissingPodsRow(Row, frozen=True):
+    """Pods that are not replaced, excluding those that only wait for their node to be repaired."""
+
+    workload: Annotated[str, "Namespace and name of the workload"]
+    kind: Annotated[str, "Kind of the workload"]
+    pods: Annotated[int, "Number of pods missing for this reason"]
+    for_good: Annotated[bool, "Whether they stay missing even after repair"]
+    cause: Annotated[str, "Category of the cause, as in the table unrecovered"]
+    why: Annotated[Reason | str, "Explanation, with field, file and line if admission rejects the pods"]
+    leaves: Annotated[str, "State of their consensus group, if it has no member to spare"]
+    is_outage: Annotated[bool, "Whether this is why the Service or workload is down at the end"]
+
+
+MISSING_PODS = TableSchema.of(MissingPodsRow, "missing_pods", given_by=("gxsim lose",))
 # Repairing the failure does not resolve these causes.
 PERMANENT_CAUSES = (
     Cause.ADMISSION,
@@ -73,16 +75,16 @@ CAUSE_BY_STAGE = {
 def detect_missing_pods(failure: SimulatedFailure) -> Iterator[Impact]:
     """Yield the workloads that lack pods at the end. Pods that only wait for the repair of their node do no harm."""
     uncertain, missing = failure.derive(find_uncertain_workloads), failure.derive(missing_pods_table)
-    for pods in missing.typed_rows():
-        severity = Verdict.UNKNOWN if pods["workload"] in uncertain else None
-        payload = MissingPods(*(pods[column] for column in MissingPods._fields))
+    for pods in missing.records():
+        severity = Verdict.UNKNOWN if pods.workload in uncertain else None
+        payload = MissingPods(pods.pods, pods.kind, pods.cause, pods.for_good, pods.leaves, pods.is_outage)
         yield Impact(
-            _refer_to_workload(failure, pods["kind"], pods["workload"]),
+            _refer_to_workload(failure, pods.kind, pods.workload),
             Effect.PODS_MISSING,
-            pods["why"],
+            pods.why,
             payload,
             severity=severity,
-            extra_details=pods,
+            extra_details=structs.asdict(pods),
         )
     if not failure.nodes:  # pods that are made to fail wait for no node
         return
@@ -91,8 +93,8 @@ def detect_missing_pods(failure: SimulatedFailure) -> Iterator[Impact]:
     stopped = Counter[str]()
     for row in replicas:
         stopped[row.workload] += row.pods - row.never_up
-    for pods in missing.rows():
-        stopped[pods["workload"]] -= pods["pods"]
+    for pods in missing.records():
+        stopped[pods.workload] -= pods.pods
     for workload, count in (+stopped).items():
         if workload in failure.derive(_find_worse_than_baseline):
             row = first_rows[workload]
@@ -107,19 +109,17 @@ def detect_missing_pods(failure: SimulatedFailure) -> Iterator[Impact]:
 
 
 def _refer_to_workload(failure: SimulatedFailure, kind: str, workload: str) -> ObjectRef:
-    """Return the workload of a table *row*. Its kind stays open if the graph knows it under that of its controller."""
+    """Refer to *workload*. Its kind stays open if the graph knows it under that of its controller."""
     vertex = Vertex(kind, *split_key(workload))
     return ObjectRef(*vertex) if vertex in failure.health.graph.workloads else object_ref(workload)
 
 
-def missing_pods_table(failure: SimulatedFailure) -> Table:
+def missing_pods_table(failure: SimulatedFailure) -> Table[MissingPodsRow]:
     """Tabulate the pods that are not replaced, by workload and cause."""
     losses = failure.derive(find_endpoint_losses).values()
     down = {workload for loss in losses if loss.is_permanent for workload in loss.workloads}
     diagnostics = {vertex.key for vertex in failure.health.graph.diagnostics}
-    return MISSING_PODS.table(
-        row for row in _MissingPodFinder(failure).rows(down) if row["workload"] not in diagnostics
-    )
+    return MISSING_PODS.build(row for row in _MissingPodFinder(failure).rows(down) if row.workload not in diagnostics)
 
 
 def _has_stopped(failure: SimulatedFailure, unrecovered: UnrecoveredRow) -> bool:
@@ -149,11 +149,11 @@ class _MissingPodFinder:
         workload = Vertex(unrecovered.kind, *split_key(unrecovered.workload))
         return max(self.failure.health.graph.workloads.get(workload, ()), default=NO_OWNER)
 
-    def rows(self, down: Collection[str]) -> list[dict[str, Any]]:
+    def rows(self, down: Collection[str]) -> list[MissingPodsRow]:
         """Return one row per workload and cause, permanently missing pods first."""
         failure, is_repaired = self.failure, self.failure.duration_s is not None
         on_unknown_nodes = {pod_workload_key(self.state, pod) for pod in failure.on_unknown_node.nonzero()[0].tolist()}
-        groups: dict[tuple[str, str, str], dict[str, Any]] = {}
+        groups: dict[tuple[str, str, str], MissingPodsRow] = {}
         for unrecovered in failure.unrecovered:
             name, count = unrecovered.workload, unrecovered.pods - unrecovered.never_up
             if not _has_stopped(failure, unrecovered):
@@ -170,23 +170,25 @@ class _MissingPodFinder:
                 reason, cause = pinned, pinned.cause
             key = name, unrecovered.kind, cause
             if key not in groups:
-                groups[key] = {
-                    "workload": name,
-                    "kind": unrecovered.kind,
-                    "pods": 0,
-                    "for_good": bool(obstacle)
-                    or cause in PERMANENT_CAUSES
-                    or (is_repaired and cause in PLACEMENT_CAUSES),
-                    "cause": cause,
-                    "why": describe_restart_obstacle(self._written, obstacle)
-                    if obstacle
-                    else self._explain(unrecovered, reason),
-                    "leaves": self._quorum_warnings.get(name, ""),
-                    "is_outage": name in down and (cause == unrecovered.cause or not (denial or obstacle)),
-                }
-            groups[key]["pods"] += count
-        rows = (row for row in groups.values() if row["workload"] in failure.derive(_find_worse_than_baseline))
-        return sorted(rows, key=lambda row: (not row["for_good"], not row["leaves"], row["workload"]))
+                groups[key] = MissingPodsRow(
+                    workload=name,
+                    kind=unrecovered.kind,
+                    pods=0,
+                    for_good=(
+                        bool(obstacle) or cause in PERMANENT_CAUSES or (is_repaired and cause in PLACEMENT_CAUSES)
+                    ),
+                    cause=cause,
+                    why=(
+                        describe_restart_obstacle(self._written, obstacle)
+                        if obstacle
+                        else self._explain(unrecovered, reason)
+                    ),
+                    leaves=self._quorum_warnings.get(name, ""),
+                    is_outage=name in down and (cause == unrecovered.cause or not (denial or obstacle)),
+                )
+            groups[key] = structs.replace(groups[key], pods=groups[key].pods + count)
+        rows = (row for row in groups.values() if row.workload in failure.derive(_find_worse_than_baseline))
+        return sorted(rows, key=lambda row: (not row.for_good, not row.leaves, row.workload))
 
     def _pinned_by_operator(self, unrecovered: UnrecoveredRow) -> Reason | None:
         """Return a reason if an operator ties the Pending pod to one node, so that no other node would help."""

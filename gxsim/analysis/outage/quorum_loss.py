@@ -4,7 +4,7 @@ A lost quorum is an outage even if members keep running, because clients cannot 
 """
 
 from collections.abc import Iterable, Iterator
-from typing import Any, NamedTuple
+from typing import Annotated, NamedTuple
 
 import numpy as np
 
@@ -15,7 +15,7 @@ from gxsim.analysis.outage.observed_run import ObservedRun
 from gxsim.kube.datastores.store import ResolvedStore
 from gxsim.kube.state import PENDING, ClusterState, pod_workload_key
 from gxsim.model.base.object_ref import ObjectRef
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.k8s.names import is_in_namespace
 from gxsim.simulation.dependencies.endpoints import ServiceSeries, series_since
 from gxsim.simulation.dependencies.graph import FROM_MODEL, GROUP, group_vertex
@@ -26,37 +26,37 @@ from gxsim.simulation.dependencies.quorum_stores import find_backed_pvcs, find_q
 from gxsim.simulation.raft.lost_voters import VOTER_LOST, voter_logs
 from gxsim.simulation.raft.members import member_pods
 from gxsim.simulation.raft.voter_names import voter_name_for_pod
-
-LOST_QUORUMS = TableSchema(
-    "lost_majorities",
-    "Datastores that lose quorum",
-    (
-        Column("workload", str, "Namespace and name of the workload"),
-        Column("store", str, "Kind of the store, such as etcd"),
-        Column("members", int, "Voting members"),
-        Column("needed", int, "Members needed for quorum"),
-        Column("fewest_ready", int, "Minimum number of voters after the failure"),
-        Column("none_s", float, "Time without quorum"),
-        Column("none_from_s", float, "When quorum is lost"),
-        Column("none_to_s", float, "When quorum is regained; empty if never"),
-        Column("effect", str, "What stops working without quorum"),
-        Column("group", str, "Name of its consensus group in the Model, or else of the workload"),
-    ),
-    given_by=("gxsim lose",),
-)
+from gxsim.simulation.reasons.reason import Reason
 
 
-LOST_VOTERS = TableSchema(
-    "lost_voters",
-    "Members that restart without their Raft log, and cannot vote until they are removed and added again",
-    (
-        Column("group", str, "Name of the consensus group, or namespace and name of the datastore"),
-        Column("pod", str, "Namespace and name of the pod that starts first without the log"),
-        Column("from_s", float, "When it starts"),
-        Column("why", str, "Where the log was"),
-    ),
-    given_by=("gxsim lose",),
-)
+class LostQuorumRow(Row, frozen=True):
+    """Datastores that lose quorum."""
+
+    workload: Annotated[str, "Namespace and name of the workload"]
+    store: Annotated[str, "Kind of the store, such as etcd"]
+    members: Annotated[int, "Voting members"]
+    needed: Annotated[int, "Members needed for quorum"]
+    fewest_ready: Annotated[int, "Minimum number of voters after the failure"]
+    none_s: Annotated[float, "Time without quorum"]
+    none_from_s: Annotated[float, "When quorum is lost"]
+    none_to_s: Annotated[float | None, "When quorum is regained; empty if never"]
+    effect: Annotated[str, "What stops working without quorum"]
+    group: Annotated[str, "Name of its consensus group in the Model, or else of the workload"]
+
+
+LOST_QUORUMS = TableSchema.of(LostQuorumRow, "lost_majorities", given_by=("gxsim lose",))
+
+
+class LostVoterRow(Row, frozen=True):
+    """Members that restart without their Raft log, and cannot vote until they are removed and added again."""
+
+    group: Annotated[str, "Name of the consensus group, or namespace and name of the datastore"]
+    pod: Annotated[str, "Namespace and name of the pod that starts first without the log"]
+    from_s: Annotated[float, "When it starts"]
+    why: Annotated[Reason | str, "Where the log was"]
+
+
+LOST_VOTERS = TableSchema.of(LostVoterRow, "lost_voters", given_by=("gxsim lose",))
 
 
 class KeptQuorum(NamedTuple):
@@ -84,8 +84,8 @@ def find_kept_quorums(health: Health, from_s: float, impacts: Iterable[Impact]) 
 
 def detect_quorum_damage(run: ObservedRun) -> Iterator[Impact]:
     """Yield the groups that lose a voter, and the workloads that hang on storage without quorum but are not down."""
-    for voter in run.derive(find_lost_voters).typed_rows():
-        yield Impact(object_ref(voter["group"], GROUP), Effect.LOSES_VOTER, voter["why"], LostVoter(voter["pod"]))
+    for voter in run.derive(find_lost_voters).records():
+        yield Impact(object_ref(voter.group, GROUP), Effect.LOSES_VOTER, voter.why, LostVoter(voter.pod))
     if hanging := find_workloads_with_hung_volumes(run.start.state, run.derive(find_lost_quorums)):
         intrinsic = run.health.intrinsic
         down = (outage.vertex for outage in run.outages if outage.is_certain and not outage.is_preexisting)
@@ -93,41 +93,42 @@ def detect_quorum_damage(run: ObservedRun) -> Iterator[Impact]:
         yield from (Impact(object_ref(workload), Effect.HANGS) for workload in hanging if workload not in reported)
 
 
-def find_lost_voters(run: ObservedRun) -> Table:
+def find_lost_voters(run: ObservedRun) -> Table[LostVoterRow]:
     """Tabulate the members that lose their Raft log in *run* but not in its baseline."""
     voters = lost_voters_table(run.health, run.from_s)
-    in_baseline = run.baseline.derive(find_lost_voters).columns["pod"] if len(voters) and run.baseline else ()
-    return voters.where(lambda row: row["pod"] not in in_baseline and is_in_namespace(row["pod"], run.namespace))
+    baseline = run.baseline.derive(find_lost_voters).records() if len(voters) and run.baseline else ()
+    in_baseline = {voter.pod for voter in baseline}
+    return voters.keep(lambda row: row.pod not in in_baseline and is_in_namespace(row.pod, run.namespace))
 
 
-def find_lost_quorums(run: ObservedRun) -> Table:
+def find_lost_quorums(run: ObservedRun) -> Table[LostQuorumRow]:
     """Tabulate the datastores of all namespaces that lose quorum in *run* but not in its baseline."""
     if not any(outage.vertex.kind == GROUP for outage in run.outages):
-        return LOST_QUORUMS.table(())
+        return LOST_QUORUMS.build(())
     return lost_quorums_table(run.health, run.from_s, lambda: run.baseline.health if run.baseline else None)
 
 
-def lost_quorums_table(health: Health, lost_s: float, baseline: Baseline = None) -> Table:
+def lost_quorums_table(health: Health, lost_s: float, baseline: Baseline = None) -> Table[LostQuorumRow]:
     """Tabulate the datastores that lose quorum through a failure at *lost_s*."""
     rows = []
     for store, group in evaluated_stores(health):
         for outage in find_outages(health, baseline, from_s=lost_s, vertices=[group_vertex(group)]):
             votes = health.intrinsic.votes(outage.vertex)
             rows.append(
-                {
-                    "workload": store.name,
-                    "store": store.kind,
-                    "members": votes.members,
-                    "needed": votes.quorum,
-                    "fewest_ready": int(_voter_series(votes, lost_s).answering.min()),
-                    "none_s": outage.observed_s,
-                    "none_from_s": outage.start_s,
-                    "none_to_s": outage.end_s,
-                    "effect": store.quorum.effect,
-                    "group": group,
-                }
+                LostQuorumRow(
+                    workload=store.name,
+                    store=store.kind,
+                    members=votes.members,
+                    needed=votes.quorum,
+                    fewest_ready=int(_voter_series(votes, lost_s).answering.min()),
+                    none_s=outage.observed_s,
+                    none_from_s=outage.start_s,
+                    none_to_s=outage.end_s,
+                    effect=store.quorum.effect,
+                    group=group,
+                )
             )
-    return LOST_QUORUMS.table(rows)
+    return LOST_QUORUMS.build(rows)
 
 
 def find_group_clients(health: Health) -> frozenset[str]:
@@ -157,26 +158,26 @@ def has_pending_voter(health: Health) -> bool:
     return any((member_pods(state, group) & waiting).any() for group in groups)
 
 
-def lost_voters_table(health: Health, lost_s: float) -> Table:
+def lost_voters_table(health: Health, lost_s: float) -> Table[LostVoterRow]:
     """Tabulate the members that restart without their Raft log at or after *lost_s*."""
-    state, rows = health.timeline.state, dict[tuple[str, str], dict[str, Any]]()
+    state, rows = health.timeline.state, dict[tuple[str, str], LostVoterRow]()
     messages = {
         (event.related, event.name): event.message for event in health.timeline.events if event.reason == VOTER_LOST
     }
     for group in health.intrinsic.groups.values():
         for pod, from_s in voter_logs(state, group).lost_s.items():
             key = state.pod_key(pod)
-            row = {"group": group.name, "pod": key, "from_s": from_s, "why": messages[group.name, key]}
+            row = LostVoterRow(group=group.name, pod=key, from_s=from_s, why=messages[group.name, key])
             rows.setdefault((group.name, voter_name_for_pod(state, pod)), row)
-    return LOST_VOTERS.table(row for row in rows.values() if row["from_s"] >= lost_s)
+    return LOST_VOTERS.build(row for row in rows.values() if row.from_s >= lost_s)
 
 
-def find_workloads_with_hung_volumes(state: ClusterState, lost_quorums: Table) -> list[str]:
+def find_workloads_with_hung_volumes(state: ClusterState, lost_quorums: Table[LostQuorumRow]) -> list[str]:
     """Return the names of the workloads with a volume on a storage system that appears in the table *lost_quorums*.
 
     Their I/O hangs in reality, but the simulation still counts them as ready.
     """
-    without_quorum = set(lost_quorums.columns["workload"])
+    without_quorum = {quorum.workload for quorum in lost_quorums.records()}
     hung_pvcs = find_backed_pvcs(
         state,
         (store for store in (find_quorum_stores(state) if without_quorum else ()) if store.name in without_quorum),

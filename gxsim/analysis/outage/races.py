@@ -14,7 +14,7 @@ from contextvars import ContextVar
 from dataclasses import dataclass, field
 from enum import StrEnum
 from functools import cached_property, partial
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Annotated, Literal, NamedTuple
 
 import numpy as np
 
@@ -29,7 +29,7 @@ from gxsim.kube.state import PENDING, PHASE_PENDING, pod_workload_key, pod_workl
 from gxsim.kube.state.timeline import Timeline
 from gxsim.model.base.notes import Note
 from gxsim.model.base.object_ref import CLUSTER, ObjectRef
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.k8s.names import is_in_namespace
 from gxsim.simulation.dependencies.graph import NODE, SERVICE
 from gxsim.simulation.dependencies.health import Health
@@ -56,31 +56,37 @@ class Outcome(StrEnum):
 SERVICE_OUTCOMES = (Outcome.GOES_DOWN, Outcome.STAYS_DOWN, Outcome.DOWN_UNTIL_REPAIR)
 DRAIN_OUTCOMES = (Outcome.DRAINED, Outcome.BLOCKED)
 POD_OUTCOMES = (Outcome.PENDING, Outcome.PENDING_BEFORE_REPAIR)
-RACES = TableSchema(
-    "races",
-    "Outcomes that differ between runs, because pods compete for capacity and reach the scheduler in any order",
-    (
-        Column("object", str, "Name of the Service, workload, consensus group or node, or cluster", "Object"),
-        Column("outcome", str, f"One of: {', '.join(Outcome)}", "Outcome"),
-        Column("value", int, "Its value in the run that the other tables describe: 0 or 1, or a number of pods"),
-        Column("min", int, "Minimum over all runs", "Min"),
-        Column("max", int, "Maximum over all runs", "Max"),
-        Column("runs_affected", int, "Runs in which the value is above 0", "Runs affected"),
-        Column("runs", int, "Runs that were compared", "Runs"),
-        Column("preempted_by", str, "The workload that preempts the pods of the Service in some run; may be empty"),
-        Column("kind", str, "Kind of the object"),
-    ),
-    given_by=("gxsim drain", "gxsim drain --all", "gxsim lose", "gxsim whatif", "gxsim run"),
+
+
+class RaceRow(Row, frozen=True):
+    """Outcomes that differ between runs, because pods compete for capacity and reach the scheduler in any order."""
+
+    object: Annotated[str, "Name of the Service, workload, consensus group or node, or cluster", "Object"]
+    outcome: Annotated[Outcome, f"One of: {', '.join(Outcome)}", "Outcome"]
+    value: Annotated[int, "Its value in the run that the other tables describe: 0 or 1, or a number of pods"]
+    min: Annotated[int, "Minimum over all runs", "Min"]
+    max: Annotated[int, "Maximum over all runs", "Max"]
+    runs_affected: Annotated[int, "Runs in which the value is above 0", "Runs affected"]
+    runs: Annotated[int, "Runs that were compared", "Runs"]
+    preempted_by: Annotated[
+        Preemptor | Literal[""], "The workload that preempts the pods of the Service in some run; may be empty"
+    ]
+    kind: Annotated[str, "Kind of the object"]
+
+
+RACES = TableSchema.of(
+    RaceRow, "races", given_by=("gxsim drain", "gxsim drain --all", "gxsim lose", "gxsim whatif", "gxsim run")
 )
-PENDING_AT_END = TableSchema(
-    "pending_at_end",
-    "Workloads with pods that are not scheduled when the simulation ends",
-    (
-        Column("workload", str, "Namespace and name of the workload", "Workload"),
-        Column("pods", int, "Number of such pods", "Pods"),
-    ),
-    given_by=("gxsim drain", "gxsim lose"),
-)
+
+
+class PendingAtEndRow(Row, frozen=True):
+    """Workloads with pods that are not scheduled when the simulation ends."""
+
+    workload: Annotated[str, "Namespace and name of the workload", "Workload"]
+    pods: Annotated[int, "Number of such pods", "Pods"]
+
+
+PENDING_AT_END = TableSchema.of(PendingAtEndRow, "pending_at_end", given_by=("gxsim drain", "gxsim lose"))
 
 JUDGED_OUTAGES = (OutageKind.SERVICE, OutageKind.WORKLOAD, OutageKind.QUORUM)
 
@@ -107,7 +113,7 @@ class OrderRuns:
     notes: tuple[Note, ...] = ()
 
     @property
-    def races(self) -> Table:
+    def races(self) -> Table[RaceRow]:
         """The table of the outcomes that differ between the orders, Services and the most frequent first."""
         runs, rows = self.outcomes.values(), []
         affected = Counter(key for run in runs for key in run)
@@ -115,19 +121,19 @@ class OrderRuns:
             (outcome, subject), values = key, [run[key] for run in runs]
             if min(values) < max(values):
                 rows.append(
-                    {
-                        "object": str(subject),
-                        "outcome": outcome.value,
-                        "value": self.outcomes[self.shown][key],
-                        "min": min(values),
-                        "max": max(values),
-                        "runs_affected": affected[key],
-                        "runs": len(runs),
-                        "preempted_by": self.preemptors.get(str(subject), "") if outcome in SERVICE_OUTCOMES else "",
-                        "kind": subject.kind,
-                    }
+                    RaceRow(
+                        object=str(subject),
+                        outcome=outcome,
+                        value=self.outcomes[self.shown][key],
+                        min=min(values),
+                        max=max(values),
+                        runs_affected=affected[key],
+                        runs=len(runs),
+                        preempted_by=self.preemptors.get(str(subject), "") if outcome in SERVICE_OUTCOMES else "",
+                        kind=subject.kind,
+                    )
                 )
-        return RACES.table(rows)
+        return RACES.build(rows)
 
 
 _skipped_searches: ContextVar[list[SimulationStart] | None] = ContextVar("skipped_searches", default=None)
@@ -258,54 +264,54 @@ class _OrderMeter:
         return _MeasuredOrder(outcomes, is_tight, find_service_preemptors(health, down))
 
 
-def find_outage_share(races: Table, names: Collection[str], *, is_permanent: bool) -> OrderShare | None:
+def find_outage_share(races: Table[RaceRow], names: Collection[str], *, is_permanent: bool) -> OrderShare | None:
     """Return how often one of *names* has the outage of the run that is shown; None if every order has it."""
     if is_permanent:
         return _find_share(races, names, Outcome.STAYS_DOWN)
     return _find_share(races, names, Outcome.DOWN_UNTIL_REPAIR) or _find_share(races, names, Outcome.GOES_DOWN)
 
 
-def find_pending_share(races: Table, names: Collection[str]) -> OrderShare | None:
+def find_pending_share(races: Table[RaceRow], names: Collection[str]) -> OrderShare | None:
     """Return how often one of *names* has Pending pods, as in the run that is shown; None if every order has some."""
     return _find_share(races, names, Outcome.PENDING) or _find_share(races, names, Outcome.PENDING_BEFORE_REPAIR)
 
 
-def _find_share(races: Table, names: Collection[str], outcome: Outcome) -> OrderShare | None:
-    for race in races.rows():
-        if race["outcome"] == outcome and race["object"] in names and race["value"] and not race["min"]:
-            return OrderShare(race["runs_affected"], race["runs"])
+def _find_share(races: Table[RaceRow], names: Collection[str], outcome: Outcome) -> OrderShare | None:
+    for race in races.records():
+        if race.outcome == outcome and race.object in names and race.value and not race.min:
+            return OrderShare(race.runs_affected, race.runs)
     return None
 
 
-def find_blocked_share(races: Table) -> OrderShare | None:
+def find_blocked_share(races: Table[RaceRow]) -> OrderShare | None:
     """Return how often a drain is blocked, as in the run that is shown; None if one is in every order."""
     return _find_share(races, [str(CLUSTER)], Outcome.BLOCKED)
 
 
-def pending_at_end_table(timeline: Timeline) -> Table:
+def pending_at_end_table(timeline: Timeline) -> Table[PendingAtEndRow]:
     """Build the ``pending_at_end`` table of a run."""
     counts = Counter(map(str, _pending_workloads(timeline, timeline.horizon_s)))
-    return PENDING_AT_END.table({"workload": name, "pods": pods} for name, pods in sorted(counts.items()))
+    return PENDING_AT_END.build(PendingAtEndRow(workload=name, pods=pods) for name, pods in sorted(counts.items()))
 
 
-def combine_races(steps: Sequence[Table]) -> Table:
+def combine_races(steps: Sequence[Table[RaceRow]]) -> Table[RaceRow]:
     """Merge the ``races`` tables of consecutive changes. Only the last one says what stays down or Pending."""
     passing = (Outcome.GOES_DOWN, *DRAIN_OUTCOMES)
-    races = [race for step in steps for race in step.typed_rows() if step is steps[-1] or race["outcome"] in passing]
-    return RACES.table(sorted(races, key=lambda race: list(Outcome).index(race["outcome"])))
+    races = [race for step in steps for race in step.records() if step is steps[-1] or race.outcome in passing]
+    return RACES.build(sorted(races, key=lambda race: list(Outcome).index(race.outcome)))
 
 
-def races_in_namespace(races: Table, namespace: str) -> Table:
+def races_in_namespace(races: Table[RaceRow], namespace: str) -> Table[RaceRow]:
     """Keep the rows of *races* about drains and about objects in *namespace*; all rows if it is empty."""
-    return races.where(lambda race: race["outcome"] in DRAIN_OUTCOMES or is_in_namespace(race["object"], namespace))
+    return races.keep(lambda race: race.outcome in DRAIN_OUTCOMES or is_in_namespace(race.object, namespace))
 
 
-def race_objects(races: Table, *outcomes: Outcome) -> list[str]:
+def race_objects(races: Table[RaceRow], *outcomes: Outcome) -> list[str]:
     """Return the names of the objects for which one of *outcomes* differs between runs."""
-    return list(dict.fromkeys(race["object"] for race in races.rows() if race["outcome"] in outcomes))
+    return list(dict.fromkeys(race.object for race in races.records() if race.outcome in outcomes))
 
 
-def races_verdict(races: Table) -> Verdict:
+def races_verdict(races: Table[RaceRow]) -> Verdict:
     """Return AT_RISK if a Service goes down in some runs, and WARNING if anything else differs between them."""
     services = race_objects(races, *SERVICE_OUTCOMES)
     return derive_verdict(is_at_risk=bool(services), has_warnings=len(races) > 0)

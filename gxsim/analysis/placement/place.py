@@ -17,6 +17,7 @@ from gxsim.analysis.inputs.case import Input, Scheduler, resolve_case
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.inputs.input_summary import (
     InputSummary,
+    RejectedPodsRow,
     find_overcommitted_nodes,
     rejected_pods_table,
     summarise_input,
@@ -125,7 +126,7 @@ class Placed(CommandResult):
 
     def count_rejected(self, namespace: str = "") -> int:
         """Count the pods that admission rejects, in *namespace* if one is given."""
-        return sum(row["missing"] for row in self.refused().rows() if is_in_namespace(row["workload"], namespace))
+        return sum(row.missing for row in self.refused().records() if is_in_namespace(row.workload, namespace))
 
     @property
     def unattached(self) -> int:
@@ -180,7 +181,7 @@ class Placed(CommandResult):
             for row, node in enumerate(state.nodes)
         )
 
-    def refused(self) -> Table:
+    def refused(self) -> Table[RejectedPodsRow]:
         """Build a table of the workloads whose pods admission rejected, with the API server's message."""
         return rejected_pods_table(self.state)
 

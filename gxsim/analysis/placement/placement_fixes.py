@@ -50,7 +50,7 @@ def advise_on_placement(placed: _Placement, namespace: str) -> Iterator[Fix]:
         moves = placed.find_pod_moves(namespace)
         text = f"{moves}." if moves else "See why each node rejects the pod, and what to change."
         yield Fix(Label.TO_DO, text, (PlacementProblem.PENDING,), commands=() if moves else (explain,))
-    if rejected := [row for row in placed.refused().typed_rows() if is_in_namespace(row["workload"], namespace)]:
+    if rejected := [row for row in placed.refused().records() if is_in_namespace(row.workload, namespace)]:
         yield from advise_on_rejections(rejected, find_required_quotas(state))
     if placed.unattached_in(namespace):
         text = "Run pods that share a ReadWriteOnce volume on one node, or give each its own PVC."

@@ -5,6 +5,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
 from gxsim.analysis.base.fix_table import Fix, Label
+from gxsim.analysis.inputs.input_summary import RejectedPodsRow
 from gxsim.analysis.placement.admission_denials import describe_quota_fix
 from gxsim.analysis.placement.required_quotas import RequiredQuotas
 from gxsim.model.base.table import Table
@@ -37,15 +38,15 @@ REMEDIES = {  # {} stands for the quota, LimitRange, level or webhook, whose nam
 }
 
 
-def advise_on_rejections(rejected: Iterable[Row], required: RequiredQuotas | None = None) -> Iterator[Fix]:
-    """Yield advice for each exceeded quota and each other cause, from typed rows of the table ``refused``.
+def advise_on_rejections(rejected: Iterable[RejectedPodsRow], required: RequiredQuotas | None = None) -> Iterator[Fix]:
+    """Yield advice for each exceeded quota and each other cause, from rows of the table ``refused``.
 
     Its subjects are the keys of the workloads.
     """
     resources, behind_quota = defaultdict[str, set[str]](set), defaultdict[str, list[str]](list)
     by_remedy = defaultdict[str, list[str]](list)
     for entry in rejected:
-        denial, workload = entry["why"].denial, str(entry["workload"])
+        denial, workload = entry.why.denial, entry.workload
         if denial and denial.exceeded_quota and denial.resources:
             quota = f"{namespace_in(workload)}/{denial.exceeded_quota}"
             resources[quota].update(denial.resources)

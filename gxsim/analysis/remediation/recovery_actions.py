@@ -8,9 +8,10 @@ import shlex
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from math import inf
-from typing import Any, NamedTuple
+from typing import Annotated, NamedTuple
 
 import numpy as np
+from msgspec import structs
 
 from gxsim.analysis.outage.comparison import DOWNTIME_NOISE_S
 from gxsim.analysis.outage.outages import OutageSubject, RunSubjects
@@ -32,7 +33,7 @@ from gxsim.kube.state import (
 from gxsim.kube.state.columns import ORIGIN_SCHEDULER
 from gxsim.kube.state.lost_disks import find_lost_volumes
 from gxsim.kube.state.volume_nodes import pinning_volumes, volume_nodes
-from gxsim.model.base.table import Column, Joined, Table, TableSchema, TypedCell
+from gxsim.model.base.table import Joined, Row, Table, TableSchema, TypedCell
 from gxsim.model.k8s.cluster import Volume
 from gxsim.model.spec.fault import Fault, FaultSelector
 from gxsim.model.spec.storage import Backup
@@ -56,32 +57,10 @@ TAINT_VALUE = "nodeshutdown"  # the value in the Kubernetes documentation
 RETAIN = '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}'
 INCIDENT_WINDOW_S = 60.0  # assumed: nodes that turn NotReady within this time belong to one incident
 OPERATOR_DELAY_S = 1.0  # the operator acts just after the control plane
-SUBJECT_COLUMNS = (
-    Column("object", str, "Namespace and name of the Service or workload, or name of the consensus group"),
-    Column(
-        "kind", str, "What is down: a Service, a workload without one, the majority of a group, or the control plane"
-    ),
-)
-RECOVERY_ACTIONS = TableSchema(
-    "recovery_actions",
-    "Simulated operator actions once the failed nodes are NotReady, one row per outage and action",
-    (
-        *SUBJECT_COLUMNS,
-        Column("action", str, "out-of-service taint, forced deletion or restore"),
-        Column("nodes", str, "The NotReady nodes that host its pods"),
-        Column("is_under_way", bool, "Whether the snapshot already shows this outage"),
-        Column("at_s", float, "When the operator acts"),
-        Column("left_s", float, "Remaining downtime without the action; inf if permanent"),
-        Column(
-            "left_with_action_s", float, "Remaining downtime with the action, excluding restore_s; inf if permanent"
-        ),
-        Column("restore_s", float, "Longest time to restore the backup, from the Model; empty for other actions"),
-        Column("is_best", bool, "Whether this action ends the outage soonest; within 30 s, the safer one wins"),
-        Column("commands", str, "Shell commands, one per line"),
-        Column("risk", str, "Risks and precautions"),
-    ),
-    given_by=("gxsim lose", "gxsim run", "gxsim drain", "gxsim paths"),
-)
+OutageObject = Annotated[str, "Namespace and name of the Service or workload, or name of the consensus group"]
+OutageObjectKind = Annotated[
+    str, "What is down: a Service, a workload without one, the majority of a group, or the control plane"
+]
 
 
 @dataclass(frozen=True, slots=True)
@@ -110,9 +89,31 @@ class Risks(Joined):
     misfit: Reason | None = None
 
 
+class RecoveryActionRow(Row, frozen=True):
+    """Simulated operator actions once the failed nodes are NotReady, one row per outage and action."""
+
+    object: OutageObject
+    kind: OutageObjectKind
+    action: Annotated[str, "out-of-service taint, forced deletion or restore"]
+    nodes: Annotated[Joined, "The NotReady nodes that host its pods"]
+    is_under_way: Annotated[bool, "Whether the snapshot already shows this outage"]
+    at_s: Annotated[float, "When the operator acts"]
+    left_s: Annotated[float, "Remaining downtime without the action; inf if permanent"]
+    left_with_action_s: Annotated[float, "Remaining downtime with the action, excluding restore_s; inf if permanent"]
+    restore_s: Annotated[float | None, "Longest time to restore the backup, from the Model; empty for other actions"]
+    is_best: Annotated[bool, "Whether this action ends the outage soonest; within 30 s, the safer one wins"]
+    commands: Annotated[RecoveryScript, "Shell commands, one per line"]
+    risk: Annotated[Risks, "Risks and precautions"]
+
+
+RECOVERY_ACTIONS = TableSchema.of(
+    RecoveryActionRow, "recovery_actions", given_by=("gxsim lose", "gxsim run", "gxsim drain", "gxsim paths")
+)
+
+
 def recovery_actions_table(
     before: RunSubjects, subjects: Sequence[OutageSubject], start_of: Callable[[], SimulationStart], spec: RunSpec
-) -> Table:
+) -> Table[RecoveryActionRow]:
     """Simulate and tabulate the recovery actions for the *subjects* with pods on NotReady nodes.
 
     The actions are the out-of-service taint, force deletion and, as a last resort, a restore. Only the incident of the
@@ -133,8 +134,8 @@ def recovery_actions_table(
         if before.downtime_after_s(subject, at_s) > DOWNTIME_NOISE_S
     }
     if not incident:
-        return RECOVERY_ACTIONS.table(())
-    start, rows = start_of(), {subject: list[dict[str, Any]]() for subject in incident}
+        return RECOVERY_ACTIONS.build(())
+    start, rows = start_of(), {subject: list[RecoveryActionRow]() for subject in incident}
 
     def is_applicable(action: str, subject: OutageSubject, stranded: StrandedPods) -> bool:
         """Return True if *action* is safe. A restore is the last resort, and needs a PVC."""
@@ -146,7 +147,7 @@ def recovery_actions_table(
             return False
         return not check_recovery(before, stranded.pods, at_s, deletes_data=action == RESTORE)
 
-    def simulate(action: str, targets: Mapping[OutageSubject, StrandedPods]) -> dict[OutageSubject, dict[str, Any]]:
+    def simulate(action: str, targets: Mapping[OutageSubject, StrandedPods]) -> dict[OutageSubject, RecoveryActionRow]:
         """Apply *action* to all *targets* in one run, and return the table row of each."""
         after = RunSubjects.simulate(
             start, spec, before.from_s, _action_faults(action, before, _merge_pods(targets), at_s)
@@ -163,19 +164,20 @@ def recovery_actions_table(
                 _find_misfit(start, after, subject, stranded) if after.downtime_after_s(subject, at_s) == inf else None
             )
             left_s, left_with_action_s = before.downtime_after_s(subject, at_s), after.downtime_after_s(subject, at_s)
-            results[subject] = {
-                "object": subject.name,
-                "kind": subject.kind,
-                "action": action,
-                "nodes": Joined(tuple(_node_names(before.state, stranded.pods))),
-                "is_under_way": not spec.faults and not before.was_up_before(subject),
-                "at_s": at_s,
-                "left_s": left_s,
-                "left_with_action_s": left_with_action_s,
-                "restore_s": max(backup.restore_s) if backup else None,
-                "commands": _build_script(action, before, stranded.pods, at_s),
-                "risk": Risks(warnings, "; ", misfit),
-            }
+            results[subject] = RecoveryActionRow(
+                object=subject.name,
+                kind=subject.kind,
+                action=action,
+                nodes=Joined(tuple(_node_names(before.state, stranded.pods))),
+                is_under_way=not spec.faults and not before.was_up_before(subject),
+                at_s=at_s,
+                left_s=left_s,
+                left_with_action_s=left_with_action_s,
+                restore_s=max(backup.restore_s) if backup else None,
+                is_best=False,
+                commands=_build_script(action, before, stranded.pods, at_s),
+                risk=Risks(warnings, "; ", misfit),
+            )
         return results
 
     for action in (TAINT, FORCE, RESTORE):
@@ -197,11 +199,13 @@ def recovery_actions_table(
                 tried |= narrowed
             else:
                 commands = _build_script(action, before, _merge_pods(targets), at_s)
-                tried |= {subject: tried[subject] | {"commands": commands} for subject in helped}
+                tried |= {subject: structs.replace(tried[subject], commands=commands) for subject in helped}
         for subject, row in tried.items():
             rows[subject].append(row)
-    return RECOVERY_ACTIONS.table(
-        row | {"is_best": row is _best_action(subject_rows)} for subject_rows in rows.values() for row in subject_rows
+    return RECOVERY_ACTIONS.build(
+        structs.replace(row, is_best=row is _best_action(subject_rows))
+        for subject_rows in rows.values()
+        for row in subject_rows
     )
 
 
@@ -282,14 +286,14 @@ def _list_erased(action: str, run: RunSubjects, pods: Mapping[int, int], at_s: f
     return sorted({pod_workload_key(run.state, pod) for pod in deleted if check_ephemeral_data(run.state, pod)})
 
 
-def _best_action(rows: Sequence[dict[str, Any]]) -> dict[str, Any] | None:
+def _best_action(rows: Sequence[RecoveryActionRow]) -> RecoveryActionRow | None:
     """Return the row whose action ends the outage soonest, or None if none helps.
 
     Rows come in order of risk, so a later one must win by more than ``DOWNTIME_NOISE_S``.
     """
-    best, best_s = None, rows[0]["left_s"] if rows else inf
+    best, best_s = None, rows[0].left_s if rows else inf
     for row in rows:
-        if (left_s := row["left_with_action_s"] + (row["restore_s"] or 0.0)) < best_s - DOWNTIME_NOISE_S:
+        if (left_s := row.left_with_action_s + (row.restore_s or 0.0)) < best_s - DOWNTIME_NOISE_S:
             best, best_s = row, left_s
     return best
 

@@ -2,8 +2,7 @@
 
 from collections import Counter, defaultdict
 from collections.abc import Iterator
-from operator import itemgetter
-from typing import Any
+from typing import Annotated
 
 import numpy as np
 
@@ -13,7 +12,7 @@ from gxsim.kube.kubelet.node_local_data import host_paths
 from gxsim.kube.kubelet.pod_timing import StopSignals
 from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owner
 from gxsim.kube.state.timeline import Timeline
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.k8s.cluster import Workload
 from gxsim.model.spec.fault import FaultEffect
 from gxsim.simulation.dependencies.graph import DNS, Vertex, service_vertex
@@ -24,22 +23,21 @@ from gxsim.traffic.topology.keepalive import keepalive_settings
 from gxsim.traffic.topology.routes import TrafficPlan
 from gxsim.util.units import human_duration
 
-REMEDIES = TableSchema(
-    "remedies",
-    "Problems of the Services at which requests fail, with remedies; most failed requests first",
-    (
-        Column("step", str, "The Service", "Step"),
-        Column("finding", str, "The problem", "Finding"),
-        Column(
-            "remedy",
-            str,
-            "A rule-based remedy that was not simulated, or a pointer to `advice`; empty if no change is safe",
-            "Change",
-        ),
-        Column("failed", int, "Requests that fail there, for any cause", "Failed"),
-    ),
-    given_by=("gxsim paths",),
-)
+
+class RequestRemedyRow(Row, frozen=True):
+    """Problems of the Services at which requests fail, with remedies; most failed requests first."""
+
+    step: Annotated[str, "The Service", "Step"]
+    finding: Annotated[str, "The problem", "Finding"]
+    remedy: Annotated[
+        str,
+        "A rule-based remedy that was not simulated, or a pointer to `advice`; empty if no change is safe",
+        "Change",
+    ]
+    failed: Annotated[int, "Requests that fail there, for any cause", "Failed"]
+
+
+REMEDIES = TableSchema.of(RequestRemedyRow, "remedies", given_by=("gxsim paths",))
 ENDPOINT_CAUSES = {"no_endpoint", "refused", "no_connection", "no_answer", "timed_out", "no_lookup"}
 ONE_REPLICA = "one replica"
 SEE_ADVICE = "see the table advice"  # that table has simulated fixes
@@ -59,7 +57,7 @@ NO_REPLICAS = "scaled to 0"
 KEEP_REPLICA = "keep a replica for as long as it is called"
 
 
-def remedy_table(failures: Table[RequestFailureRow], plan: TrafficPlan, health: Health) -> Table:
+def remedy_table(failures: Table[RequestFailureRow], plan: TrafficPlan, health: Health) -> Table[RequestRemedyRow]:
     """Build the table ``remedies`` from the request *failures* of *plan*."""
     endpoints = {stop.name: stop.endpoints for stop in plan.stops if stop.edge is None and not stop.is_pool}
     dns = next((dependency.target.key for dependency in health.graph.direct_dependencies(DNS)), "")
@@ -84,7 +82,7 @@ def remedy_table(failures: Table[RequestFailureRow], plan: TrafficPlan, health: 
         if (keeping := keepalive_settings(plan, index)) and keeping.response_timeout_s
     }
     rows = [
-        {"step": step, "finding": finding, "remedy": remedy, "failed": count}
+        RequestRemedyRow(step=step, finding=finding, remedy=remedy, failed=count)
         for step, count in failed.most_common()
         if step in endpoints
         for finding, remedy in _diagnose_service(
@@ -92,16 +90,16 @@ def remedy_table(failures: Table[RequestFailureRow], plan: TrafficPlan, health: 
         )
     ]
     rows += [
-        {"step": step, "finding": finding, "remedy": remedy, "failed": count + failed[step]}
+        RequestRemedyRow(step=step, finding=finding, remedy=remedy, failed=count + failed[step])
         for step, count in lost_in_flight.items()
         if step in endpoints
         for finding, remedy in _check_grace_period(health, endpoints[step])
     ]
     rows += _rate_limit_rows(failures, plan)
-    return REMEDIES.table(sorted(rows, key=itemgetter("failed"), reverse=True))
+    return REMEDIES.build(sorted(rows, key=lambda row: row.failed, reverse=True))
 
 
-def _rate_limit_rows(failures: Table[RequestFailureRow], plan: TrafficPlan) -> Iterator[dict[str, Any]]:
+def _rate_limit_rows(failures: Table[RequestFailureRow], plan: TrafficPlan) -> Iterator[RequestRemedyRow]:
     """Yield a row for each rate limit on a request path that had rate-limited requests."""
     routes, failed = {route.path.name: route for route in plan.routes}, Counter[tuple[str, float, bool]]()
     for row in (row for row in failures.records() if row.cause == "rate_limited"):
@@ -116,7 +114,7 @@ def _rate_limit_rows(failures: Table[RequestFailureRow], plan: TrafficPlan) -> I
     for (name, rate, sees_users), count in failed.items():
         finding = f"a rate limit of {rate:.3g}/s for each address{'' if sees_users else ', which users share'}"
         remedy = "raise the limit or its burst" if sees_users else SHARED_ADDRESS
-        yield {"step": name, "finding": finding, "remedy": remedy, "failed": count}
+        yield RequestRemedyRow(step=name, finding=finding, remedy=remedy, failed=count)
 
 
 def _check_grace_period(health: Health, endpoints: EndpointHistory) -> Iterator[tuple[str, str]]:

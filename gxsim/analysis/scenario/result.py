@@ -138,7 +138,7 @@ class Result(CommandResult):
     @property
     def fixes(self) -> Table:
         """The advice, which is tried on first access. The result of ``simulate`` has none."""
-        return self.tables[FIXES.name] if FIXES.name in self.tables else FIXES.table(())
+        return self.tables[FIXES.name] if FIXES.name in self.tables else FIXES.build(())
 
     def __repr__(self) -> str:
         expectations_met = sum(verdict.holds for verdict in self.verdicts)

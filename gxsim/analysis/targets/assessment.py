@@ -6,7 +6,9 @@ from collections.abc import Iterable, Iterator, Mapping
 from copy import copy
 from dataclasses import dataclass, replace
 from functools import cached_property, partial
-from typing import Any
+from typing import Annotated
+
+from msgspec import structs
 
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.gaps.accepted_gaps import AcceptedGaps, list_gap_patterns
@@ -15,7 +17,7 @@ from gxsim.analysis.outage.damage import Damage
 from gxsim.analysis.outage.effects import Effect, Meaning
 from gxsim.analysis.outage.impact import LEADING_KINDS, Impact, object_ref
 from gxsim.analysis.targets.applications import Application
-from gxsim.analysis.targets.importance import IMPORTANCE_COLUMNS
+from gxsim.analysis.targets.importance import ImportanceNumber, ImportanceReason
 from gxsim.analysis.targets.judge import (
     Judge,
     Judgement,
@@ -25,7 +27,7 @@ from gxsim.analysis.targets.judge import (
 from gxsim.analysis.targets.luck import Luck
 from gxsim.analysis.targets.mechanisms import MechanismFinder
 from gxsim.analysis.targets.root_causes import (
-    ROOT_CAUSES,
+    Estimated,
     Harm,
     JudgedFailure,
     RootCause,
@@ -38,41 +40,49 @@ from gxsim.analysis.targets.unseen import AbsentBackend, UnseenOutcome, find_abs
 from gxsim.kube.state import PENDING
 from gxsim.model.base.notes import UNSEEN_PODS, Action, Gap
 from gxsim.model.base.object_ref import CLUSTER, ObjectRef
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.spec.suite import Disruption
 from gxsim.simulation.dependencies.graph import SERVICE
 from gxsim.simulation.reasons import Reason, ReasonCode
 
-APPLICATIONS = TableSchema(
-    "applications",
-    "The worst outcome for each application and kind of failure, worst first. lose and drain have it only with a suite "
-    "or --max-downtime",
-    (
-        Column("application", str, "Name of the release, instance or workload, or of the users or channel"),
-        Column("namespace", str, "Its namespace; empty for DNS, the control plane, users and channels"),
-        Column("kind", str, "app, users or channel"),
-        Column("failure", str, "node, zone or drain; empty for any other event"),
-        Column("worst_failure", str, "The node or zone whose failure causes the worst outcome, if any"),
-        Column("downtime_s", float, "Longest downtime of any component; inf if it is permanent; empty if unknown"),
-        Column("permanent", bool, "Whether a component stays down until repair"),
-        Column("overload_s", float, "Longest overload of any component; inf if it is permanent"),
-        Column("overload_permanent", bool, "Whether a component stays overloaded until repair"),
-        Column("data_lost", bool, "Whether a store loses its data"),
-        Column("certain", bool, "False if the outcome rests on an inferred dependency or an unsimulated failure"),
-        Column(
-            "target_s", float, "Limit on the component's downtime, or on its lost writes if they decide; may be empty"
-        ),
-        Column("status", str, "met, accepted, undecided, violated or untargeted"),
-        Column("component", str, "The Service, workload or other object that decides the status"),
-        Column("cause", str, "Why that component is affected"),
-        Column("luck", str, "What a met target rests on: placement, or hpa if it may leave one pod; otherwise empty"),
-        Column("unlucky_downtime_s", float, "Downtime without that luck; inf if permanent; empty if there is no luck"),
-        Column("start_within_s", float, "How soon a pod must listen to meet the target, if its start time is unknown"),
-        Column("absent_backends", tuple, "Hosts inside the cluster that it calls and the input lacks, under a target"),
-        ROOT_CAUSES["estimated"],
-        *IMPORTANCE_COLUMNS,
-    ),
-    given_by=("gxsim survive", "gxsim lose", "gxsim drain"),
+
+class ApplicationOutcomeRow(Row, frozen=True):
+    """The worst outcome for each application and kind of failure, worst first. lose and drain have it only with a
+    suite or --max-downtime.
+    """
+
+    application: Annotated[str, "Name of the release, instance or workload, or of the users or channel"]
+    namespace: Annotated[str, "Its namespace; empty for DNS, the control plane, users and channels"]
+    kind: Annotated[str, "app, users or channel"]
+    failure: Annotated[str, "node, zone or drain; empty for any other event"]
+    worst_failure: Annotated[str, "The node or zone whose failure causes the worst outcome, if any"]
+    downtime_s: Annotated[float | None, "Longest downtime of any component; inf if it is permanent; empty if unknown"]
+    permanent: Annotated[bool, "Whether a component stays down until repair"]
+    overload_s: Annotated[float | None, "Longest overload of any component; inf if it is permanent"]
+    overload_permanent: Annotated[bool, "Whether a component stays overloaded until repair"]
+    data_lost: Annotated[bool, "Whether a store loses its data"]
+    certain: Annotated[bool, "False if the outcome rests on an inferred dependency or an unsimulated failure"]
+    target_s: Annotated[
+        float | None, "Limit on the component's downtime, or on its lost writes if they decide; may be empty"
+    ]
+    status: Annotated[Status, "met, accepted, undecided, violated or untargeted"]
+    component: Annotated[ObjectRef | str, "The Service, workload or other object that decides the status"]
+    cause: Annotated[str, "Why that component is affected"]
+    luck: Annotated[str, "What a met target rests on: placement, or hpa if it may leave one pod; otherwise empty"]
+    unlucky_downtime_s: Annotated[
+        float | None, "Downtime without that luck; inf if permanent; empty if there is no luck"
+    ]
+    start_within_s: Annotated[
+        float | None, "How soon a pod must listen to meet the target, if its start time is unknown"
+    ]
+    absent_backends: Annotated[tuple, "Hosts inside the cluster that it calls and the input lacks, under a target"]
+    estimated: Estimated
+    importance: ImportanceNumber
+    importance_reason: ImportanceReason
+
+
+APPLICATIONS = TableSchema.of(
+    ApplicationOutcomeRow, "applications", given_by=("gxsim survive", "gxsim lose", "gxsim drain")
 )
 
 
@@ -371,9 +381,9 @@ class Assessment:
         """Build the table ``applications``, and ``exceptions`` if the suite has any."""
         rows = (self._build_row(application, kind) for application in self.applications for kind in self.kinds)
         exceptions = [self.judge.exceptions.table()] if self.judge.suite.exceptions else []
-        return [APPLICATIONS.table(rows), *exceptions]
+        return [APPLICATIONS.build(rows), *exceptions]
 
-    def _build_row(self, application: Application, kind: Disruption | None) -> dict[str, Any]:
+    def _build_row(self, application: Application, kind: Disruption | None) -> ApplicationOutcomeRow:
         outcome = self.outcomes.get(application, {}).get(kind)
         downtime_s = outcome.outage.downtime_s if outcome and outcome.outage else 0.0
         overload_s = outcome.overload.downtime_s if outcome and outcome.overload else 0.0
@@ -385,33 +395,33 @@ class Assessment:
             status = Status.MET if target else Status.UNTARGETED
         if target and not is_complete:
             status = max(status, Status.UNDECIDED)
-        start = self.unknown_starts.get((application, kind))
-        row = {
-            "application": application.name,
-            "namespace": application.namespace,
-            "kind": str(application.kind),
-            "failure": str(kind or ""),
-            "worst_failure": outcome.worst_failure if outcome else "",
-            "downtime_s": downtime_s,
-            "permanent": downtime_s == math.inf,
-            "overload_s": overload_s,
-            "overload_permanent": overload_s == math.inf,
-            "data_lost": bool(outcome and outcome.loses_data),
-            "certain": (outcome.outage or outcome.worst).impact.is_certain if outcome else is_complete,
-            "target_s": target.limit_s if target else None,
-            "status": status,
-            "component": outcome.worst.impact.object if outcome else "",
-            "cause": _describe_cause(outcome.worst) if outcome else "",
-            **_describe_luck(self.find_luck(application, kind)),
-            "start_within_s": start.start_within_s if start and status is not Status.VIOLATED else None,
-            "absent_backends": tuple(item.host for item in self.absent_backends if application in item.callers),
-            "estimated": bool(outcome and outcome.outage and outcome.outage.impact.is_estimated),
+        start, luck = self.unknown_starts.get((application, kind)), self.find_luck(application, kind)
+        row = ApplicationOutcomeRow(
+            application=application.name,
+            namespace=application.namespace,
+            kind=str(application.kind),
+            failure=str(kind or ""),
+            worst_failure=outcome.worst_failure if outcome else "",
+            downtime_s=downtime_s,
+            permanent=downtime_s == math.inf,
+            overload_s=overload_s,
+            overload_permanent=overload_s == math.inf,
+            data_lost=bool(outcome and outcome.loses_data),
+            certain=(outcome.outage or outcome.worst).impact.is_certain if outcome else is_complete,
+            target_s=target.limit_s if target else None,
+            status=status,
+            component=outcome.worst.impact.object if outcome else "",
+            cause=_describe_cause(outcome.worst) if outcome else "",
+            luck=_name_luck(luck) if luck else "",
+            unlucky_downtime_s=luck.downtime_s if luck else None,
+            start_within_s=start.start_within_s if start and status is not Status.VIOLATED else None,
+            absent_backends=tuple(item.host for item in self.absent_backends if application in item.callers),
+            estimated=bool(outcome and outcome.outage and outcome.outage.impact.is_estimated),
             **self.judge.importance.of_application(application).cells,
-        }
+        )
         for unseen in self.find_unseen(application):
             if kind in unseen.targets and (status is Status.UNTARGETED or status < unseen.status):
-                # An unseen workload may be down for longer than what was simulated, unless that is permanent.
-                return row | _describe_unseen(unseen, kind) | ({} if row["permanent"] else {"downtime_s": None})
+                return _with_unseen(row, unseen, kind)
         return row
 
     @cached_property
@@ -485,22 +495,22 @@ def _worst_of(outcomes: Mapping[Disruption | None, ApplicationOutcome]) -> Judge
     return next(iter(outcomes.values())).worst
 
 
-def _describe_luck(luck: Luck | None) -> dict[str, Any]:
-    if luck is None:
-        return {"luck": "", "unlucky_downtime_s": None}
-    return {"luck": "hpa" if luck.hpa else "placement", "unlucky_downtime_s": luck.downtime_s}
+def _name_luck(luck: Luck) -> str:
+    return "hpa" if luck.hpa else "placement"
 
 
-def _describe_unseen(outcome: UnseenOutcome, kind: Disruption | None) -> dict[str, Any]:
-    """Return the cells of the table ``applications`` that an unseen workload decides."""
+def _with_unseen(row: ApplicationOutcomeRow, outcome: UnseenOutcome, kind: Disruption | None) -> ApplicationOutcomeRow:
+    """Return *row* with the cells that an unseen workload decides."""
     workload = outcome.workload
-    return {
-        "certain": False,
-        "target_s": outcome.targets[kind].limit_s,
-        "status": outcome.status,
-        "component": workload.ref,
-        "cause": f"{workload.ref.kind} not simulated ({workload.reason.value})",
-    }
+    return structs.replace(
+        row,
+        downtime_s=row.downtime_s if row.permanent else None,  # it may be down for longer than what was simulated
+        certain=False,
+        target_s=outcome.targets[kind].limit_s,
+        status=outcome.status,
+        component=workload.ref,
+        cause=f"{workload.ref.kind} not simulated ({workload.reason.value})",
+    )
 
 
 def _is_harm(judgement: Judgement) -> bool:

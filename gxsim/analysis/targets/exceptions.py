@@ -5,10 +5,11 @@ from copy import copy
 from datetime import date, timedelta
 from fnmatch import fnmatchcase
 from pathlib import Path
+from typing import Annotated
 
 from gxsim.analysis.targets.applications import is_comparable
 from gxsim.analysis.targets.suite import Suite
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.spec.suite import DATA_LOSS, EXPLICIT_RULES, Accepted, Disruption, matches_name
 from gxsim.util.git_commit import find_commit
 
@@ -20,16 +21,21 @@ RULE_FAILURES = {
     "zone-loss": Disruption.ZONE,
     "drain": Disruption.DRAIN,
 }
-EXCEPTIONS = TableSchema(
+
+
+class ExceptionRow(Row, frozen=True):
+    """Exceptions in the suite."""
+
+    object: Annotated[str, "Object name or pattern", "Object"]
+    rule: Annotated[str, "Rule ID or pattern", "Rule"]
+    reason: Annotated[str, "Why the finding is accepted", "Reason"]
+    last_day: Annotated[str, "Last day on which the exception applies", "Last day"]
+    state: Annotated[str, "used, unused or expired", "State"]
+
+
+EXCEPTIONS = TableSchema.of(
+    ExceptionRow,
     "exceptions",
-    "Exceptions in the suite",
-    (
-        Column("object", str, "Object name or pattern", "Object"),
-        Column("rule", str, "Rule ID or pattern", "Rule"),
-        Column("reason", str, "Why the finding is accepted", "Reason"),
-        Column("last_day", str, "Last day on which the exception applies", "Last day"),
-        Column("state", str, "used, unused or expired", "State"),
-    ),
     given_by=("gxsim diff", "gxsim bench", "gxsim check", "gxsim survive", "gxsim lose", "gxsim drain"),
 )
 
@@ -120,16 +126,16 @@ class ExceptionTracker:
             return exception.rule == rule
         return fnmatchcase(rule, exception.rule)
 
-    def table(self) -> Table:
+    def table(self) -> Table[ExceptionRow]:
         """Build the table ``exceptions``."""
-        return EXCEPTIONS.table(
-            {
-                "object": exception.object,
-                "rule": exception.rule,
-                "reason": exception.reason,
-                "last_day": exception.last_day,
-                "state": self._state(exception),
-            }
+        return EXCEPTIONS.build(
+            ExceptionRow(
+                object=exception.object,
+                rule=exception.rule,
+                reason=exception.reason,
+                last_day=exception.last_day,
+                state=self._state(exception),
+            )
             for exception in self.accepted
         )
 

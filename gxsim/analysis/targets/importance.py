@@ -12,7 +12,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from enum import Enum, IntEnum
 from functools import cached_property
-from typing import Any
+from typing import Annotated, Any
 
 from gxsim.analysis.outage.impact import ImpactClass
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
@@ -25,7 +25,6 @@ from gxsim.analysis.targets.applications import (
 )
 from gxsim.analysis.targets.environments import EnvironmentSign, find_non_production_sign
 from gxsim.model.base.object_ref import ObjectRef
-from gxsim.model.base.table import Column
 from gxsim.model.catalogue.openshift import is_openshift_component
 from gxsim.model.catalogue.software import Category
 from gxsim.model.spec.dependencies import DEGRADES, TELEMETRY
@@ -43,14 +42,10 @@ TOOL_CATEGORIES = (
 )
 ANY_EXPORTER = "exporter"  # the catalogue's entry for every image named *-exporter, which may be a business program
 SYSTEM_NAMESPACE = "kube-system"
-IMPORTANCE_COLUMNS = (
-    Column(
-        "importance",
-        int,
-        "How much it is guessed to matter: 1 declared, 2 foundation, 3 relied on, 4 ordinary, 5 tool, 6 not production",
-    ),
-    Column("importance_reason", str, "The evidence for that class"),
-)
+ImportanceNumber = Annotated[
+    int, "How much it is guessed to matter: 1 declared, 2 foundation, 3 relied on, 4 ordinary, 5 tool, 6 not production"
+]
+ImportanceReason = Annotated[str, "The evidence for that class"]
 
 
 class ImportanceClass(IntEnum):
@@ -123,7 +118,7 @@ class Rating:
 
     @property
     def cells(self) -> dict[str, Any]:
-        """The values of ``IMPORTANCE_COLUMNS``."""
+        """The values of the columns ``importance`` and ``importance_reason``."""
         return {"importance": int(self.importance_class), "importance_reason": self.reason}
 
 

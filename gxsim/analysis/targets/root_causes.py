@@ -5,16 +5,18 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from enum import IntEnum, StrEnum
-from typing import Any, NamedTuple
+from typing import Annotated, NamedTuple
+
+from msgspec import structs
 
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.effects import Effect, FailedConnections, Meaning
 from gxsim.analysis.outage.impact import Impact, is_election, is_route
 from gxsim.analysis.targets.applications import CONTROL_PLANE_APPLICATION, Application, ApplicationKind
-from gxsim.analysis.targets.importance import IMPORTANCE_COLUMNS, ORDINARY, Rating
+from gxsim.analysis.targets.importance import ORDINARY, ImportanceNumber, ImportanceReason, Rating
 from gxsim.analysis.targets.judge import Judge, Judgement, Status
 from gxsim.model.base.object_ref import ObjectRef
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.spec.suite import Disruption
 from gxsim.simulation.dependencies.graph import (
     CHANNEL,
@@ -29,32 +31,40 @@ from gxsim.simulation.dependencies.graph import (
 from gxsim.simulation.dependencies.propagation import FAILS, MAY_FAIL, propagate_failure
 from gxsim.simulation.reasons import Reason, ReasonCode, brief_text
 
-ROOT_CAUSES = TableSchema(
+Estimated = Annotated[bool, "Whether the downtime is that of similar pods in the run of another failure"]
+
+
+class RootCauseRow(Row, frozen=True):
+    """One row per root cause and kind of failure, with what it takes down. Open causes come first, ranked by lost
+    data and by who notices.
+    """
+
+    object: Annotated[ObjectRef, "The workload, quorum or other object in which the harm begins"]
+    kind: Annotated[str, "Kind of that object, such as StatefulSet or ConsensusGroup"]
+    application: Annotated[str, "The application that it belongs to, as a suite names it"]
+    harm: Annotated[str, "data_loss, outage, overload, down_now or other"]
+    failure: Annotated[str, "node, zone or drain; empty for any other event"]
+    failed: Annotated[tuple, "The nodes or zones whose failure sets it off, worst first; empty for a drain"]
+    downtime_s: Annotated[float | None, "How long the object is affected; inf if that is permanent; empty if unknown"]
+    permanent: Annotated[bool, "Whether it lasts until repair"]
+    certain: Annotated[bool, "False if it rests on an inferred dependency or setting"]
+    status: Annotated[Status, "The worst status of the object and of what it takes down"]
+    target_s: Annotated[float | None, "The limit that decides the status; may be empty"]
+    cause: Annotated[str, "Why the object is affected for that long"]
+    remedy: Annotated[str, "What ends it, where the cause alone decides that; otherwise empty"]
+    takes_down: Annotated[tuple, "The other applications that it takes down, as a suite names them"]
+    may_take_down: Annotated[tuple, "Further applications that may depend on it"]
+    degrades: Annotated[tuple, "Further applications that are slow or lack an optional dependency because of it"]
+    hosts: Annotated[tuple, "The hosts and routes that it affects"]
+    users: Annotated[tuple, "The populations whose requests fail; all stands for the request paths"]
+    estimated: Estimated
+    importance: ImportanceNumber
+    importance_reason: ImportanceReason
+
+
+ROOT_CAUSES = TableSchema.of(
+    RootCauseRow,
     "root_causes",
-    "One row per root cause and kind of failure, with what it takes down. Open causes come first, ranked by lost data "
-    "and by who notices",
-    (
-        Column("object", str, "The workload, quorum or other object in which the harm begins"),
-        Column("kind", str, "Kind of that object, such as StatefulSet or ConsensusGroup"),
-        Column("application", str, "The application that it belongs to, as a suite names it"),
-        Column("harm", str, "data_loss, outage, overload, down_now or other"),
-        Column("failure", str, "node, zone or drain; empty for any other event"),
-        Column("failed", tuple, "The nodes or zones whose failure sets it off, worst first; empty for a drain"),
-        Column("downtime_s", float, "How long the object is affected; inf if that is permanent; empty if unknown"),
-        Column("permanent", bool, "Whether it lasts until repair"),
-        Column("certain", bool, "False if it rests on an inferred dependency or setting"),
-        Column("status", str, "The worst status of the object and of what it takes down"),
-        Column("target_s", float, "The limit that decides the status; may be empty"),
-        Column("cause", str, "Why the object is affected for that long"),
-        Column("remedy", str, "What ends it, where the cause alone decides that; otherwise empty"),
-        Column("takes_down", tuple, "The other applications that it takes down, as a suite names them"),
-        Column("may_take_down", tuple, "Further applications that may depend on it"),
-        Column("degrades", tuple, "Further applications that are slow or lack an optional dependency because of it"),
-        Column("hosts", tuple, "The hosts and routes that it affects"),
-        Column("users", tuple, "The populations whose requests fail; all stands for the request paths"),
-        Column("estimated", bool, "Whether the downtime is that of similar pods in the run of another failure"),
-        *IMPORTANCE_COLUMNS,
-    ),
     given_by=(
         "gxsim survive",
         "gxsim lose",
@@ -280,15 +290,17 @@ def _needs_any(judge: Judge, judgement: Judgement, others: Sequence[Judgement]) 
     return any(item.impact.vertex in needed and find_workload(judge, item.impact.object) != subject for item in others)
 
 
-def root_causes_table(causes: Iterable[RootCause], find_remedy: Callable[[RootCause], str] | None = None) -> Table:
+def root_causes_table(
+    causes: Iterable[RootCause], find_remedy: Callable[[RootCause], str] | None = None
+) -> Table[RootCauseRow]:
     """Build the table ``root_causes``. *find_remedy* is asked for the causes whose reason implies none."""
     rows = []
     for cause in causes:
         row = _build_row(cause)
-        if find_remedy and not row["remedy"]:
-            row["remedy"] = find_remedy(cause)
+        if find_remedy and not row.remedy:
+            row = structs.replace(row, remedy=find_remedy(cause))
         rows.append(row)
-    return ROOT_CAUSES.table(rows)
+    return ROOT_CAUSES.build(rows)
 
 
 def rank_duration(judgement: Judgement) -> float:
@@ -447,30 +459,30 @@ def _rank_cause(cause: RootCause) -> tuple[float, ...]:
     )
 
 
-def _build_row(cause: RootCause) -> dict[str, Any]:
+def _build_row(cause: RootCause) -> RootCauseRow:
     lead, target = cause.lead, cause.worst.target
     affected = defaultdict[Consequence, list[str]](list)
     for application in cause.applications:
         affected[cause.consequence_for(application)].append(application.selector)
-    return {
-        "object": cause.object,
-        "kind": cause.object.kind,
-        "application": cause.application.selector,
-        "harm": str(cause.harm),
-        "failure": str(cause.failure or ""),
-        "failed": cause.failed,
-        "downtime_s": lead.downtime_s,
-        "permanent": lead.downtime_s == math.inf,
-        "certain": lead.impact.is_certain,
-        "status": cause.status,
-        "target_s": target.limit_s if target else None,
-        "cause": describe_reason(lead.impact) if cause.own else "",
-        "remedy": cause.remedy,
-        "takes_down": tuple(affected[Consequence.DOWN]),
-        "may_take_down": tuple(affected[Consequence.MAY_BE_DOWN]),
-        "degrades": tuple(affected[Consequence.DEGRADED]),
-        "hosts": tuple(host.name for host in cause.hosts),
-        "users": tuple(users.name for users in cause.users),
-        "estimated": lead.impact.is_estimated,
+    return RootCauseRow(
+        object=cause.object,
+        kind=cause.object.kind,
+        application=cause.application.selector,
+        harm=str(cause.harm),
+        failure=str(cause.failure or ""),
+        failed=cause.failed,
+        downtime_s=lead.downtime_s,
+        permanent=lead.downtime_s == math.inf,
+        certain=lead.impact.is_certain,
+        status=cause.status,
+        target_s=target.limit_s if target else None,
+        cause=describe_reason(lead.impact) if cause.own else "",
+        remedy=cause.remedy,
+        takes_down=tuple(affected[Consequence.DOWN]),
+        may_take_down=tuple(affected[Consequence.MAY_BE_DOWN]),
+        degrades=tuple(affected[Consequence.DEGRADED]),
+        hosts=tuple(host.name for host in cause.hosts),
+        users=tuple(users.name for users in cause.users),
+        estimated=lead.impact.is_estimated,
         **cause.rating.cells,
-    }
+    )

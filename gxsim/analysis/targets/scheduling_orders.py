@@ -172,8 +172,8 @@ def _assess_worst_order(sweep: FailureSweep, damage: Damage, runs: OrderRuns) ->
 def _list_other_outages(damage: Damage) -> tuple[str, ...]:
     """Name what goes down, or stays down, in some orders but not in the one that *damage* describes."""
     assert damage.races is not None
-    outages = (race for race in damage.races.rows() if race["outcome"] in (Outcome.GOES_DOWN, *LASTING_OUTCOMES))
-    return tuple(dict.fromkeys(race["object"] for race in outages if not race["value"]))
+    outages = (race for race in damage.races.records() if race.outcome in (Outcome.GOES_DOWN, *LASTING_OUTCOMES))
+    return tuple(dict.fromkeys(race.object for race in outages if not race.value))
 
 
 def _has_error(judge: Judge, worst: Damage, at_risk: Iterable[str]) -> bool:

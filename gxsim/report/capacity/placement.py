@@ -1,17 +1,19 @@
 """Tabulate the difference between two placements."""
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
-from gxsim.analysis.comparison.moves import MOVES
+from gxsim.analysis.comparison.moves import MOVES, MoveRow
 from gxsim.analysis.placement.grouping import Grouping, GroupKind
 from gxsim.analysis.placement.place import NODE_REQUESTS
 from gxsim.analysis.placement.totals import NodeCharges
 from gxsim.analysis.placement.totals_change import join_totals
+from gxsim.model.base.table import Table
 from gxsim.report.capacity.group_cells import GridColumn
 from gxsim.report.capacity.totals_change import TotalsChange, change_grid, format_change
-from gxsim.report.text.grid import Cell, Grid, Heading, Tone, headings, row
+from gxsim.report.text.grid import Cell, Grid, Heading, Tone
+from gxsim.report.text.table_drawing import draw_table
 
 if TYPE_CHECKING:
     from gxsim.analysis.comparison.placement_diff import Difference
@@ -19,32 +21,29 @@ if TYPE_CHECKING:
 Row = Mapping[str, Any]
 
 
-def moves_grids(moves: Iterable[Row], name: str = MOVES.name) -> list[Grid]:
-    """Tabulate *moves*, which are rows like those of that table and come from the table *name*. Empty without any."""
-    rows = tuple(
-        row(
-            move["pod"] or move["workload"],
-            str(move["pods"]),
-            move["old"] or "–",
-            Cell(move["new"] or "–", "bad" if move["new"] == "Pending" else ""),
-        )
-        for move in moves
+def moves_grids(moves: Table[MoveRow], name: str = MOVES.name) -> list[Grid]:
+    """Tabulate *moves*, which come from the table *name*. Empty without any."""
+    grid = draw_table(
+        moves,
+        "Pod moves",
+        (Heading("Pod or workload"), lambda move: move.pod or move.workload),
+        "pods",
+        ("old", lambda move: move.old or "–"),
+        ("new", lambda move: Cell(move.new or "–", "bad" if move.new == "Pending" else "")),
     )
-    columns = (Heading("Pod or workload"), *headings(MOVES, "pods", "old", "new"))
-    return [Grid(name=name, title="Pod moves", columns=columns, rows=rows)] if rows else []
+    return [replace(grid, name=name)] if grid.rows else []
 
 
 def totals_by_node_grid(difference: Difference) -> Grid:
     """Tabulate the totals of each node before and after, with the pods that its failure leaves Pending."""
     final, by_node = difference.final_state, Grouping(GroupKind.NODE)
     table = join_totals(*(NodeCharges(placed).tabulate(by_node) for placed in (final.before, final.after)))
-    failures = {failure["node_lost"]: failure for failure in difference.survival.rows()}
+    failures = {row.node_lost: (row.old_pending, row.new_pending) for row in difference.survival.records()}
 
     def list_pending(nodes: Sequence[Row]) -> list[GridColumn]:
         cells = []
         for node in nodes:
-            failure = failures.get(node["group"], {})
-            old, new = failure.get("old_pending"), failure.get("new_pending")
+            old, new = failures.get(node["group"], (None, None))
             is_removed = node["group"] in final.before.state.node_index.keys() - final.state.node_index.keys()
             cells.append(
                 Cell("removed") if is_removed else Cell(format_change(old, new), change_tone((old or 0) - (new or 0)))

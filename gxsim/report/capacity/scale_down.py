@@ -3,7 +3,7 @@
 from collections import Counter
 from collections.abc import Iterable, Iterator
 
-from gxsim.analysis.edits.rollouts import DRIFTED_NODES
+from gxsim.analysis.edits.rollouts import DriftedNodeRow
 from gxsim.analysis.placement.cost import CostRow
 from gxsim.analysis.placement.scale_down import SCALE_DOWN, ScaleDownRow
 from gxsim.kube.node_pools.disruption import KeepCause, ScaleDownAction
@@ -12,7 +12,8 @@ from gxsim.model.base.table import Joined, Table
 from gxsim.report.capacity.names import join_names, join_nodes
 from gxsim.report.common.cost import settled_cost_lines
 from gxsim.report.text.formatting import approximate_duration, counted, listed
-from gxsim.report.text.grid import Cell, Grid, Heading, Tone, headings, row
+from gxsim.report.text.grid import Cell, Grid, Heading, Tone, row
+from gxsim.report.text.table_drawing import draw_table
 
 TONES: dict[str, Tone] = {
     ScaleDownAction.REMOVE: "good",
@@ -90,33 +91,23 @@ def _rank_by_frequency(names: Iterable[str]) -> list[str]:
     return [name for name, _ in Counter(sorted(names)).most_common()]
 
 
-def describe_drift(drifted: Table | None) -> Iterator[str]:
+def describe_drift(drifted: Table[DriftedNodeRow] | None) -> Iterator[str]:
     """Yield a sentence on how many nodes drift, and how long their replacement takes."""
-    drifted = drifted and drifted.where(lambda node: node["fields"] != DELETED)
-    if drifted and (times_s := [node["ends_s"] for node in drifted.rows() if node["replaced"]]):
+    drifted = drifted and drifted.keep(lambda node: node.fields != DELETED)
+    if drifted and (times_s := [node.ends_s for node in drifted.records() if node.ends_s is not None]):
         count = f"{len(times_s)} of " if len(times_s) < len(drifted) else ""
         nodes = counted(len(drifted), "drifted node")
         yield f"Karpenter replaces {count}{nodes} in {approximate_duration(max(times_s))}."
 
 
-def drift_grids(drifted: Table | None) -> list[Grid]:
+def drift_grids(drifted: Table[DriftedNodeRow] | None) -> list[Grid]:
     """Tabulate the drifted nodes, if there are any."""
-    if not drifted:
-        return []
-    rows = tuple(
-        row(
-            node["node"],
-            node["pool"],
-            node["fields"],
-            f"replaced after {approximate_duration(node['ends_s'])}"
-            if node["replaced"]
-            else Cell(
-                ("unknown: " if node["replaced"] is None else "stays: ")
-                + _with_workloads(node["why"], node["workloads"]),
-                "warn",
-            ),
-        )
-        for node in drifted.typed_rows()
-    )
-    columns = (*headings(DRIFTED_NODES, "node", "pool", "fields"), Heading("Outcome", keep_if_constant=True))
-    return [Grid(name=DRIFTED_NODES.name, title="Drifted nodes", columns=columns, rows=rows)]
+    outcome = Heading("Outcome", keep_if_constant=True), _describe_drift_outcome
+    return [draw_table(drifted, "Drifted nodes", "node", "pool", "fields", outcome)] if drifted else []
+
+
+def _describe_drift_outcome(node: DriftedNodeRow) -> str | Cell:
+    if node.ends_s is not None:
+        return f"replaced after {approximate_duration(node.ends_s)}"
+    outcome = "unknown" if node.replaced is None else "stays"
+    return Cell(f"{outcome}: {_with_workloads(node.why, node.workloads)}", "warn")

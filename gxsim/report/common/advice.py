@@ -1,19 +1,16 @@
 """Word the table ``recovery_actions`` of a result."""
 
 from collections.abc import Callable, Hashable, Iterable, Mapping
-from typing import Any
 
 from gxsim.analysis.advice.advice_tables import ADVICE
 from gxsim.analysis.outage.outages import QUORUM
-from gxsim.analysis.remediation.recovery_actions import RECOVERY_ACTIONS, Risks
+from gxsim.analysis.remediation.recovery_actions import RECOVERY_ACTIONS, RecoveryActionRow
 from gxsim.model.base.table import Table
 from gxsim.report.common.costly_details import omit_detail
 from gxsim.report.text.formatting import approximate_duration
 from gxsim.report.text.grid import Grid, Heading, row
 from gxsim.simulation.reasons import brief_text
 from gxsim.util.sentences import Option, Sentence
-
-Row = Mapping[str, Any]
 
 
 def recovery_grids(tables: Mapping[str, Table]) -> list[Grid]:
@@ -22,7 +19,7 @@ def recovery_grids(tables: Mapping[str, Table]) -> list[Grid]:
         return []
     if tables[RECOVERY_ACTIONS.name].is_deferred and omit_detail("Recovery actions", RECOVERY_ACTIONS.name):
         return []
-    actions = _group(tables[RECOVERY_ACTIONS.name].typed_rows(), _recovery_cells)
+    actions = _group(RECOVERY_ACTIONS.read(tables), _recovery_cells)
     return [
         Grid(
             name=RECOVERY_ACTIONS.name,
@@ -42,25 +39,26 @@ def recovery_grids(tables: Mapping[str, Table]) -> list[Grid]:
     ]
 
 
-def _group(rows: Iterable[Row], key: Callable[[Row], Hashable]) -> list[list[Row]]:
-    groups: dict[Hashable, list[Row]] = {}
+def _group(
+    rows: Iterable[RecoveryActionRow], key: Callable[[RecoveryActionRow], Hashable]
+) -> list[list[RecoveryActionRow]]:
+    groups: dict[Hashable, list[RecoveryActionRow]] = {}
     for item in rows:
         groups.setdefault(key(item), []).append(item)
     return list(groups.values())
 
 
-def _recovery_downtimes_s(action: Row) -> tuple[float, float]:
-    return action["left_s"], action["left_with_action_s"] + (action["restore_s"] or 0.0)
+def _recovery_downtimes_s(action: RecoveryActionRow) -> tuple[float, float]:
+    return action.left_s, action.left_with_action_s + (action.restore_s or 0.0)
 
 
-def _recovery_cells(action: Row) -> tuple[str, ...]:
-    return action["action"], *map(approximate_duration, _recovery_downtimes_s(action)), _why_useless(action)
+def _recovery_cells(action: RecoveryActionRow) -> tuple[str, ...]:
+    return action.action, *map(approximate_duration, _recovery_downtimes_s(action)), _why_useless(action)
 
 
-def _why_useless(action: Row) -> str:
-    risks = action["risk"]
-    return brief_text(risks.misfit) if isinstance(risks, Risks) and risks.misfit else ""
+def _why_useless(action: RecoveryActionRow) -> str:
+    return brief_text(action.risk.misfit) if action.risk.misfit else ""
 
 
-def _subject(advice: Row) -> str:
-    return f"{advice['object']} quorum" if advice["kind"] == QUORUM else str(advice["object"])
+def _subject(action: RecoveryActionRow) -> str:
+    return f"{action.object} quorum" if action.kind == QUORUM else action.object

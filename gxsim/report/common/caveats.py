@@ -267,7 +267,7 @@ def _baseline_problems(beginning: InputSummary) -> Iterator[str]:
     for trouble in Trouble:
         if titles := [report.title for report in beginning.status_reports if report.trouble is trouble]:
             yield f"Reported as {trouble.value}: {listed(titles, 2)}."
-    if missing := len(beginning.pending) + sum(beginning.refused.columns["missing"]):
+    if missing := len(beginning.pending) + sum(row.missing for row in beginning.refused.records()):
         yield f"Already {'Pending or rejected' if len(beginning.refused) else 'Pending'}: {counted(missing, 'pod')}."
 
 
@@ -334,10 +334,10 @@ def _initial_state_rows(beginning: InputSummary) -> Iterator[tuple[str, str, str
         detail = ", ".join(f"{count} {origin}" for origin, count in origins.items() if count)
         yield "Pods", counted(beginning.pods, "pod"), detail
     pending = defaultdict(list)
-    for pod in beginning.pending.rows():
-        pending[pod["why"]].append(pod["pod"])
+    for pod in beginning.pending.records():
+        pending[str(pod.why)].append(pod.pod)
     yield from (("Pending", listed(pods, MAX_SUBJECTS), why) for why, pods in pending.items())
-    yield from (("Rejected", workload["workload"], workload["why"]) for workload in beginning.refused.rows())
+    yield from (("Rejected", entry.workload, str(entry.why)) for entry in beginning.refused.records())
     for names, detail in (
         (beginning.unready_services, "no ready endpoint"),
         (beginning.failing_services, "depends on a Service that is down"),

@@ -5,7 +5,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from gxsim.analysis.advice.risk_fixes import NODE_POOLS, OTHER_ORDERS, PENDING_PODS
 from gxsim.analysis.base.fix_table import Fix, select_fixes
 from gxsim.analysis.outage.impact import Impact
-from gxsim.analysis.outage.races import Outcome, race_objects
+from gxsim.analysis.outage.races import Outcome, RaceRow, race_objects
 from gxsim.analysis.placement.blocker_labels import describe_blockers
 from gxsim.analysis.remediation.causes import find_fit_error
 from gxsim.model.base.table import Table
@@ -40,10 +40,10 @@ def _describe_blocked(impacts: Iterable[Impact]) -> Iterator[str]:
         yield f"{listed(sorted(names), MAX_NAMES)} {plural(len(names), 'is', 'are')} {blockers}."
 
 
-def build_event_blocks(fixes: Sequence[Fix], impacts: Iterable[Impact], races: Table) -> Iterator[Block]:
+def build_event_blocks(fixes: Sequence[Fix], impacts: Iterable[Impact], races: Table[RaceRow]) -> Iterator[Block]:
     """Yield the blocks on Pending pods, on node pools, and on what only the other orders of *races* take down."""
     yield from build_pending_block(fixes, impacts, "after the failure")
     yield from build_block(fixes, NODE_POOLS, "Node pools: may add no node", "Some pods wait for a new node.")
-    services = race_objects(races.where(lambda race: not race["value"]), Outcome.GOES_DOWN)
+    services = race_objects(races.keep(lambda race: not race.value), Outcome.GOES_DOWN)
     title = f"{listed(services, MAX_NAMES)}: may go down in another scheduling order"
     yield from build_block(fixes, OTHER_ORDERS, title, f"Pods compete for the remaining capacity. {ORDER_MATTERS}")

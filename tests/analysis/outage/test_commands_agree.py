@@ -12,7 +12,7 @@ from typer.testing import CliRunner
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.find_impacts import is_race
-from gxsim.analysis.outage.impact import impact_row
+from gxsim.analysis.outage.impact import impacts_table
 from gxsim.analysis.runs import order_search
 from gxsim.cli import app
 from gxsim.commands.failures.lose.lose import build_failure_case
@@ -202,7 +202,8 @@ def assert_lose_lists_the_impacts_of(survival) -> None:
     for damage in survival.damages:
         loss = gxsim.lose(survival.start, f"node/{damage.label}", advise=False)
         caused = (impact for impact in loss.impacts if not (impact.is_preexisting or is_race(impact)))
-        assert list(map(impact_row, damage.impacts)) == [pytest.approx(impact_row(i), abs=1) for i in caused]
+        expected = [pytest.approx(row, abs=1) for row in impacts_table(caused).typed_rows()]
+        assert list(impacts_table(damage.impacts).typed_rows()) == expected
 
 
 def test_lose_and_survive_list_the_same_impacts(example):

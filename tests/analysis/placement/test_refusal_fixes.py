@@ -1,6 +1,6 @@
 import pytest
 
-from gxsim.analysis.inputs.input_summary import RejectionMessage
+from gxsim.analysis.inputs.input_summary import RejectedPodsRow, RejectionMessage
 from gxsim.analysis.placement.refusal_fixes import advise_on_rejections
 from gxsim.model.k8s.denial import LIMIT_RANGE, QUOTA_UNSPECIFIED, WEBHOOK, Denial
 
@@ -16,5 +16,5 @@ from gxsim.model.k8s.denial import LIMIT_RANGE, QUOTA_UNSPECIFIED, WEBHOOK, Deni
 )
 def test_the_fix_for_a_rejection_names_what_rejects(fields, named):
     why = RejectionMessage("forbidden", Denial(problem="forbidden", **fields))
-    [fix] = advise_on_rejections([{"workload": "shop/web", "why": why}], None)
+    [fix] = advise_on_rejections([RejectedPodsRow("shop/web", "Deployment", 1, why)], None)
     assert named in fix.text

@@ -12,7 +12,7 @@ from gxsim.analysis.drain import upgrade as upgrade_command
 from gxsim.analysis.drain.upgrade_run import rerun_upgrade
 from gxsim.analysis.inputs.case import resolve_case
 from gxsim.analysis.outage.failure_sweep import FailureSweep, build_faults
-from gxsim.analysis.outage.impact import impact_row
+from gxsim.analysis.outage.impact import impacts_table
 from gxsim.analysis.runs import runner
 from gxsim.analysis.runs.failures import zone_failures
 from gxsim.analysis.runs.runner import CompletedRun, SimulationStart
@@ -157,8 +157,8 @@ def assert_same_impacts(sweep: FailureSweep, failures, monkeypatch) -> None:
     monkeypatch.setattr(runner, "has_only_node_faults", lambda _: False)
     full = FailureSweep(sweep.start, horizon_s=sweep.baseline.timeline.horizon_s).evaluate_all(failures)
     for actual, expected in zip(fast, full, strict=True):
-        rows = [pytest.approx(impact_row(impact), abs=0.1) for impact in expected.impacts]
-        assert list(map(impact_row, actual.impacts)) == rows, actual.label
+        rows = [pytest.approx(row, abs=0.1) for row in impacts_table(expected.impacts).typed_rows()]
+        assert list(impacts_table(actual.impacts).typed_rows()) == rows, actual.label
 
 
 @pytest.mark.parametrize("seed", slow_except((0,), range(examples(10))))

@@ -52,7 +52,7 @@ def measure_quality(
         "nodes": int(np.count_nonzero(state.node_exists)),
         "pods": int(np.count_nonzero(state.pod_active)),
         "pending": int(np.count_nonzero(state.pod_active & (state.pod_node == PENDING))),
-        "refused": sum(placed.refused().columns["missing"]),
+        "refused": sum(row.missing for row in placed.refused().records()),
         **_utilisation_metrics(state),
         "fragmentation_percent": fragmentation_percent(state),
         "memory_fragmentation_percent": fragmentation_percent(state, MEMORY),

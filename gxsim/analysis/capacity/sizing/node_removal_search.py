@@ -439,7 +439,7 @@ def _describe_drain_damage(revision: Revision) -> str:
     if outage := next((gap for gap in outcome.interruptions if gap.is_permanent), None):
         return f"{outage.name} stays down"
     if outcome.unready:
-        return f"pods of {outcome.unready[0]['workload']} do not become Ready"
+        return f"pods of {outcome.unready[0].workload} do not become Ready"
     for removal in outcome.removals:
         for obstacle in judge_removal(removal):
             return describe_obstacle(obstacle.node, obstacle.pod, obstacle.why)

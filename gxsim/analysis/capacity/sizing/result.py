@@ -320,7 +320,7 @@ class Sizing(CommandResult):
     pending_pods: Table[PendingWorkloadRow] = field(default_factory=lambda: PENDING_PODS.build(()))
     pending_fix: Proposal | None = None
     waits_for_new_node: bool = False
-    fixes: Table = field(default_factory=lambda: FIXES.table(()), repr=False, compare=False)
+    fixes: Table = field(default_factory=lambda: FIXES.build(()), repr=False, compare=False)
     options: tuple[Option, ...] = field(default=(), repr=False)  # those of the question that another one repeats
     is_changed: bool = False  # whether the question has changed the cluster or its replicas
 

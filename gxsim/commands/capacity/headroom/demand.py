@@ -19,7 +19,7 @@ from gxsim.analysis.capacity.peak import AUTOSCALERS
 from gxsim.analysis.capacity.pending_pods import PENDING_PODS
 from gxsim.analysis.capacity.requests.request_advice import REQUESTS_AND_USAGE
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
-from gxsim.analysis.inputs.input_summary import InputSummary, RejectionMessage
+from gxsim.analysis.inputs.input_summary import InputSummary, RejectedPodsRow, RejectionMessage
 from gxsim.analysis.placement.later_pods import find_autoscaled_workloads
 from gxsim.analysis.placement.place import place_case
 from gxsim.analysis.placement.pool_table import POOLS
@@ -96,7 +96,10 @@ class DemandSummary(CommandResult):
     @property
     def fixes(self) -> Table:
         """The advice on the ``rejected`` replicas."""
-        rows = ({"workload": entry.workload, "why": RejectionMessage("", entry.denial)} for entry in self.rejected)
+        rows = (
+            RejectedPodsRow(entry.workload, kind="", missing=0, why=RejectionMessage("", entry.denial))
+            for entry in self.rejected
+        )
         return tabulate_fixes([*advise_on_rejections(rows), *list_gap_needs(self.beginning)])
 
     @property

@@ -202,7 +202,7 @@ class Headroom(CommandResult):
     autoscalers: Table[PeakHpaRow] = field(default_factory=lambda: AUTOSCALERS.build(()))
     requests: Table[UsageAdviceRow] = field(default_factory=lambda: REQUESTS_AND_USAGE.build(()))
     pending_pods: Table[PendingWorkloadRow] = field(default_factory=lambda: PENDING_PODS.build(()))
-    fixes: Table = field(default_factory=lambda: FIXES.table(()), repr=False, compare=False)
+    fixes: Table = field(default_factory=lambda: FIXES.build(()), repr=False, compare=False)
     devices: Table[DeviceRow] | None = None  # None if no node has GPUs or other devices
     beginning: InputSummary | None = None
     case: Case | None = field(default=None, repr=False, compare=False)  # to which the fixes apply

@@ -72,7 +72,7 @@ def build_affinity_patches(
         replaced = place_case(replace(case, cluster=cluster))
         return AffinityPatches(patches, _measure_goal(replaced.state, placed.state, pods, goal), confine=confine)
     gaps_s = tuple((gap.name, gap.downtime_s) for gap in revision.rolled_out.interrupted)
-    is_stuck = any(row["stuck"] for row in revision.rolled_out.unready)
+    is_stuck = any(row.stuck for row in revision.rolled_out.unready)
     metric = None if is_stuck else _measure_goal(revision.placed.state, placed.state, pods, goal)
     return AffinityPatches(patches, metric, True, gaps_s, confine)
 

@@ -6,7 +6,10 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
+from msgspec import structs
+
 from gxsim.analysis.base.fix_table import Fix, list_finding_fixes, select_fixes
+from gxsim.analysis.inputs.input_summary import REJECTED_PODS, RejectedPodsRow
 from gxsim.analysis.placement.devices import build_device_table
 from gxsim.analysis.placement.inventory import CLUSTER_TABLES
 from gxsim.analysis.placement.job_fit import JobFit, describe_job_fit
@@ -18,13 +21,12 @@ from gxsim.model.k8s.node_names import shorten_node_names
 from gxsim.report.capacity.devices import describe_devices, device_grids
 from gxsim.report.capacity.names import first_that_fits, join_names, join_nodes, shared_namespace, title_with_namespace
 from gxsim.report.capacity.rejections import describe_rejection
-from gxsim.report.capacity.result_grid import result_grid
 from gxsim.report.common.answer import Answer
 from gxsim.report.common.block import Block, Foot
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.scheduler_reasons import short_refusal
 from gxsim.report.text.formatting import counted, listed, plural
-from gxsim.report.text.grid import Cell, Grid, Heading, row
+from gxsim.report.text.grid import Cell, Grid, Heading, heading, row
 from gxsim.report.text.table_drawing import draw_table
 from gxsim.util.units import human_bytes, human_cpu
 
@@ -38,7 +40,7 @@ def place_answer(
 ) -> Answer:
     """Report the placement, with the *changed* workloads before the others. With a *namespace*, only its pods count."""
     pods = [pod for pod in placed.pods().records() if is_in_namespace(pod.pod, namespace)]
-    rejected = [entry for entry in placed.refused().typed_rows() if is_in_namespace(entry["workload"], namespace)]
+    rejected = [entry for entry in placed.refused().records() if is_in_namespace(entry.workload, namespace)]
     problems = list(_problems(placed, pods, rejected, namespace))
     jobs = [counted(count, kind) for kind, count in placed.unplaced(namespace).items()]
     devices, job_fits = build_device_table(placed.state), placed.find_oversized_jobs(namespace)
@@ -59,7 +61,7 @@ def place_answer(
         foot=Foot(findings=[*describe_devices(devices)], assumed=assumed, not_checked=not_checked),
         details=lambda: [
             _pods_grid(placed),
-            result_grid(placed.refused(), "Rejected by admission", "workload", "missing", "why"),
+            _rejected_grid(placed),
             _node_requests_grid(placed),
             *device_grids(devices),
         ],
@@ -82,12 +84,14 @@ def _all_placed(pods: Sequence[PlacedPodRow], namespace: str) -> str:
     return f"{counted(len(pods), 'pod')}{where} {plural(len(pods), 'is', 'are')} placed on {nodes}; none is Pending."
 
 
-def _problems(placed: Placed, pods: Sequence[PlacedPodRow], rejected: Rows, namespace: str) -> Iterator[str]:
+def _problems(
+    placed: Placed, pods: Sequence[PlacedPodRow], rejected: Sequence[RejectedPodsRow], namespace: str
+) -> Iterator[str]:
     """Yield headline clauses on Pending and rejected pods, volumes that cannot attach, and overfull nodes."""
     where = f" in {namespace}" if namespace else ""
     if pending := sum(not pod.node for pod in pods):
         yield f"{pending} of {counted(len(pods), 'pod')}{where} {plural(pending, 'is', 'are')} Pending"
-    if missing := sum(workload["missing"] for workload in rejected):
+    if missing := sum(workload.missing for workload in rejected):
         yield f"{counted(missing, 'pod')} {plural(missing, 'is', 'are')} rejected by admission"
     if unattached := placed.unattached_in(namespace):
         yield f"{counted(unattached, 'pod')} cannot attach a volume that another node holds"
@@ -95,16 +99,16 @@ def _problems(placed: Placed, pods: Sequence[PlacedPodRow], rejected: Rows, name
         yield f"{counted(len(overfull), 'node')} cannot fit the pods that the Placement assigns"
 
 
-def _with_top_owners(placed: Placed, rejected: Rows) -> Rows:
+def _with_top_owners(placed: Placed, rejected: Sequence[RejectedPodsRow]) -> list[RejectedPodsRow]:
     """Name each ReplicaSet among the *rejected* workloads by its Deployment, as the rows of pods do."""
     owners = placed.state.owners
     parents = {(owner.kind, owner.key): owners[owner.parent].key for owner in owners if owner.parent != NO_OWNER}
     return [
-        {**entry, "workload": parents.get((entry["kind"], entry["workload"]), entry["workload"])} for entry in rejected
+        structs.replace(entry, workload=parents.get((entry.kind, entry.workload), entry.workload)) for entry in rejected
     ]
 
 
-def _workloads_grid(pods: Sequence[PlacedPodRow], rejected: Rows, changed: Container[str]) -> Grid:
+def _workloads_grid(pods: Sequence[PlacedPodRow], rejected: Sequence[RejectedPodsRow], changed: Container[str]) -> Grid:
     """Tabulate Pending and *rejected* pods by their cause, then those with a node by workload, *changed* ones first."""
     pending: Counter[tuple[str, str]] = Counter()
     nodes = defaultdict(list)
@@ -117,9 +121,9 @@ def _workloads_grid(pods: Sequence[PlacedPodRow], rejected: Rows, changed: Conta
     for (name, why), count in pending.most_common():
         unplaced[namespace_in(name), f"Pending: {why}"][name] += count
     for entry in rejected:
-        name = entry["workload"]
-        unplaced[namespace_in(name), f"Rejected: {describe_rejection(entry['why'])}"][name] += entry["missing"]
-    namespace = shared_namespace([*(pod.workload for pod in pods), *(entry["workload"] for entry in rejected)])
+        name = entry.workload
+        unplaced[namespace_in(name), f"Rejected: {describe_rejection(entry.why)}"][name] += entry.missing
+    namespace = shared_namespace([*(pod.workload for pod in pods), *(entry.workload for entry in rejected)])
     rows = []
     for (_, cause), counts in unplaced.items():
         rows.append(row(_name_workloads(list(counts), namespace), str(counts.total()), Cell(cause, "bad")))
@@ -138,7 +142,11 @@ def _name_workloads(keys: Sequence[str], shared: str) -> str:
 
 
 def _build_blocks(
-    placed: Placed, pods: Sequence[PlacedPodRow], rejected: Rows, job_fits: Sequence[JobFit], fixes: Sequence[Fix]
+    placed: Placed,
+    pods: Sequence[PlacedPodRow],
+    rejected: Sequence[RejectedPodsRow],
+    job_fits: Sequence[JobFit],
+    fixes: Sequence[Fix],
 ) -> Iterator[Block]:
     """Yield a block on the Pending pods, on each cause of rejections, and on each other problem."""
     if pending := [pod for pod in pods if not pod.node]:
@@ -149,11 +157,11 @@ def _build_blocks(
             fixes=select_fixes(fixes, [PlacementProblem.PENDING]),
         )
     for fix in fixes:
-        if entries := [entry for entry in rejected if str(entry["workload"]) in fix.subjects]:
-            names = join_names([entry["workload"] for entry in _with_top_owners(placed, entries)], NAMES_WIDTH)
+        if entries := [entry for entry in rejected if entry.workload in fix.subjects]:
+            names = join_names([entry.workload for entry in _with_top_owners(placed, entries)], NAMES_WIDTH)
             yield Block(
-                title=f"{names}: {counted(sum(entry['missing'] for entry in entries), 'pod')} rejected by admission",
-                why=f"The API server answers: {describe_rejection(entries[0]['why']).rstrip('.')}.",
+                title=f"{names}: {counted(sum(entry.missing for entry in entries), 'pod')} rejected by admission",
+                why=f"The API server answers: {describe_rejection(entries[0].why).rstrip('.')}.",
                 fixes=[fix],
             )
     if unattached := select_fixes(fixes, [PlacementProblem.UNATTACHED]):
@@ -170,6 +178,12 @@ def _build_blocks(
         job, why = f"Job {fit.job.key}", describe_job_fit(fit)
         title = f"{job}: cannot start" if fit.cannot_start else f"{job}: cannot run all its pods at once"
         yield Block(title=title, why=f"{why[0].upper()}{why[1:]}.", fixes=select_fixes(fixes, [job]))
+
+
+def _rejected_grid(placed: Placed) -> Grid:
+
+    columns = (heading(REJECTED_PODS[name])._replace(keep_if_constant=True) for name in ("workload", "missing", "why"))
+    return draw_table(placed.refused(), "Rejected by admission", *columns)
 
 
 def _pods_grid(placed: Placed) -> Grid:

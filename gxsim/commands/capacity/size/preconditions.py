@@ -52,7 +52,7 @@ def _from_proposal(subject: str, proposal: Proposal) -> Fix:
 
 def advise_on_obstacles(result: Sizing) -> Iterator[Fix]:
     """Yield advice on the problems that no number of the offered nodes solves."""
-    rejections = list(advise_on_rejections(result.beginning.refused.typed_rows(), result.required_quotas))
+    rejections = list(advise_on_rejections(result.beginning.refused.records(), result.required_quotas))
     for_growth = {fix.text: fix for fix in advise_on_exceeded_quotas(result.added)}
     for fix in rejections:  # One raise may serve today's pods and those of growth.
         shared = for_growth.pop(fix.text).subjects if fix.text in for_growth else ()

@@ -7,12 +7,14 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
 
+from msgspec import structs
+
 from gxsim.analysis.advice.patch_plan import FixPlan, plan_fixes
 from gxsim.analysis.advice.plan_steps import with_step_names
 from gxsim.analysis.advice.whole_plan import PlanChecker
 from gxsim.analysis.base.arguments import check_namespace
 from gxsim.analysis.base.change import format_options
-from gxsim.analysis.base.fix_table import Fix, Label, select_fixes, tabulate_fixes
+from gxsim.analysis.base.fix_table import Fix, FixRow, Label, select_fixes, tabulate_fixes
 from gxsim.analysis.base.patch import Patch
 from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
@@ -29,7 +31,7 @@ from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.analysis.inputs.missing_kinds import add_missing_kind_notes
 from gxsim.analysis.placement.reserves import ReserveCheck
 from gxsim.analysis.remediation.fixes import find_copied_node
-from gxsim.analysis.remediation.gains import GAINS
+from gxsim.analysis.remediation.gains import GAINS, GainRow
 from gxsim.analysis.remediation.outcomes import NODE, ZONE, Outcomes
 from gxsim.analysis.remediation.plan import PatchPlan
 from gxsim.analysis.runs.work_budget import SWEEP_WORK, WorkBudget
@@ -42,7 +44,7 @@ from gxsim.commands.changes.advise.cost_changes import (
     try_cost_changes,
     worker_nodes,
 )
-from gxsim.commands.changes.advise.drawbacks import tabulate_drawbacks
+from gxsim.commands.changes.advise.drawbacks import DrawbackRow, tabulate_drawbacks
 from gxsim.commands.changes.advise.fixes import (
     advise_on_too_few_nodes,
     advise_on_unready_nodes,
@@ -69,7 +71,6 @@ from gxsim.commands.changes.advise.trials import (
     Recommendation,
     Trial,
     build_cost_cells,
-    build_recommendation,
 )
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.state.usage import UsageCoverage, usage_coverage
@@ -145,10 +146,10 @@ class Improvements(CommandResult):
         How full the pools are by each of those reserves.
     """
 
-    gains: Table
-    no_advice: Table
-    fixes: Table
-    drawbacks: Table
+    gains: Table[GainRow]
+    no_advice: Table[NoAdvice]
+    fixes: Table[FixRow]
+    drawbacks: Table[DrawbackRow]
     further_risks: tuple[FurtherRisk, ...] = field(default=(), repr=False, compare=False)
     planning: LazyJoinedPlan = field(repr=False, compare=False)
     outage_advice: OutageAdvice = field(repr=False, compare=False)
@@ -194,9 +195,9 @@ class Improvements(CommandResult):
     @property
     def outages(self) -> list[str]:
         """The names of all that a failure takes down, with or without a fix, except ``background`` and ``settled``."""
-        fixed = (gain for gain in self.gains.rows() if gain["goal"] == OUTAGE)
-        names = [name for gain in fixed for name in (gain["object"], *gain["also_helps"])]
-        names += (trial["object"] for trial in self.no_advice.rows() if trial["goal"] == OUTAGE)
+        fixed = (gain for gain in self.gains.records() if gain.goal == OUTAGE)
+        names = [name for gain in fixed for name in (gain.object, *gain.also_helps)]
+        names += (trial.object for trial in self.no_advice.records() if trial.goal == OUTAGE)
         return [name for name in dict.fromkeys(names) if name not in self.background | self.settled]
 
     @property
@@ -205,7 +206,8 @@ class Improvements(CommandResult):
         return derive_verdict(
             is_at_risk=bool(self.outages or self.reserves.missed),
             has_warnings=bool(self.further_risks)
-            or OUTAGE in (*self.gains.columns["goal"], *self.no_advice.columns["goal"]),
+            or OUTAGE
+            in {gain.goal for gain in self.gains.records()} | {trial.goal for trial in self.no_advice.records()},
             is_uncertain=self.played_nodes < self.nodes,
         )
 
@@ -317,7 +319,7 @@ def advise(
     summary = summary.measuring_capacity()
     prices = map(checked_price, (*state.nodes, *(offer.node for offer in offers)))
     gains = list(_rank_gains(trials))
-    fixed_disks = [gain.row["object"] for gain in gains if gain.row["goal"] == DISK]
+    fixed_disks = [gain.row.object for gain in gains if gain.row.goal == DISK]
     reserves = verifier.reserves.check(reschedule_stranded_pods(state, case.profile))
     further_fixes = (fix for risk in risks for fix in risk.fixes)
     superseded = select_fixes(on_outages.fixes, [risk.key for risk in relieved])
@@ -329,7 +331,7 @@ def advise(
         fixes.append(advise_on_unready_nodes(unready))
     summary = add_missing_kind_notes(summary.with_node_failures(state, namespace), state, interrupts=True)
     return Improvements(
-        gains=GAINS.table(gain.row for gain in gains),
+        gains=GAINS.build(gain.row for gain in gains),
         fixes=tabulate_fixes(
             [*(with_step_names(fixes, whole.steps) if whole.steps else fixes), *list_gap_needs(summary)]
         ),
@@ -337,7 +339,7 @@ def advise(
         further_risks=tuple(risks),
         planning=LazyJoinedPlan(on_outages, fixes),
         outage_advice=on_outages,
-        no_advice=NO_ADVICE.table(trial._asdict() for trial in trials if isinstance(trial, NoAdvice)),
+        no_advice=NO_ADVICE.build(trial for trial in trials if isinstance(trial, NoAdvice)),
         beginning=summary,
         nodes=len(before.nodes),
         played_nodes=len(before.simulated_nodes),
@@ -380,11 +382,8 @@ def _add_further_fixes(plan: JoinedPlan, namespace: str) -> tuple[list[FurtherRi
 
 def _recommend(risk: FurtherRisk, fix: Fix, plan: JoinedPlan, *, position: int) -> Recommendation:
     """Return the row of ``gains`` for *fix*, which was tried with the steps that *plan* has so far."""
-    return build_recommendation(
-        risk.goal,
-        (-position,),
-        fix.patches,
-        fix.changes,
+    row = GainRow(
+        goal=risk.goal,
         **build_cost_cells(plan.cluster.case.cluster, fix),
         object=risk.object,
         workload=min(fix.workloads, default=""),
@@ -393,6 +392,7 @@ def _recommend(risk: FurtherRisk, fix: Fix, plan: JoinedPlan, *, position: int) 
         command=risk.command,
         options=format_options([*plan.changes, *fix.changes]),
     )
+    return Recommendation(row, (-position,), fix.patches, fix.changes)
 
 
 def _admit_requests(plan: JoinedPlan, trials: Sequence[Trial]) -> Iterator[Trial]:
@@ -426,20 +426,20 @@ def _try_cost_changes(
         plan.admit_savings([fix := build_fix(gain)])
         if fix not in plan.rejected:
             break
-        rejected[gain.row["change"]] = _reject(gain, plan.rejected[fix])
+        rejected[gain.row.change] = _reject(gain, plan.rejected[fix])
 
     def judge(trial: Trial) -> Trial:
         if isinstance(trial, NoAdvice):
             return trial
-        options = f"{format_options(plan.changes)} {trial.row['options']}".strip()
-        return rejected.get(trial.row["change"]) or trial._replace(row=trial.row | {"options": options})
+        options = f"{format_options(plan.changes)} {trial.row.options}".strip()
+        return rejected.get(trial.row.change) or trial._replace(row=structs.replace(trial.row, options=options))
 
     shape_trials = {shape: judge(trial) for shape, trial in on_cost.shape_trials.items()}
     return on_cost._replace(trials=list(map(judge, on_cost.trials)), shape_trials=shape_trials)
 
 
 def _reject(gain: Recommendation, why: str) -> NoAdvice:
-    return NoAdvice(gain.row["goal"], HARMS, why, gain.row["object"], gain.row["change"])
+    return NoAdvice(gain.row.goal, verdict=HARMS, why=why, object=gain.row.object, change=gain.row.change)
 
 
 def _judge_fix(fix: Fix, plan: JoinedPlan) -> Fix:
@@ -453,6 +453,6 @@ def _judge_fix(fix: Fix, plan: JoinedPlan) -> Fix:
 def _rank_gains(trials: Sequence[Trial]) -> Iterator[Recommendation]:
     """Yield the changes that help by goal, best first, with their ranks."""
     for goal in GOALS:
-        gains = (trial for trial in trials if isinstance(trial, Recommendation) and trial.row["goal"] == goal)
+        gains = (trial for trial in trials if isinstance(trial, Recommendation) and trial.row.goal == goal)
         for rank, gain in enumerate(sorted(gains, key=lambda gain: gain.merit, reverse=True), 1):
-            yield gain._replace(row=gain.row | {"rank": rank})
+            yield gain._replace(row=structs.replace(gain.row, rank=rank))

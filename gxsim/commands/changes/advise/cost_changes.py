@@ -22,6 +22,7 @@ from gxsim.analysis.fit.checker import find_shortage
 from gxsim.analysis.fit.sampling import FailureTolerance
 from gxsim.analysis.inputs.edit import Edit
 from gxsim.analysis.placement.cost import summarise_cost
+from gxsim.analysis.remediation.gains import GainRow
 from gxsim.analysis.runs.failures import zone_failures
 from gxsim.commands.changes.advise.node_replacement import NodeReplacement
 from gxsim.commands.changes.advise.trials import (
@@ -36,7 +37,6 @@ from gxsim.commands.changes.advise.trials import (
     NoAdvice,
     Recommendation,
     Trial,
-    build_recommendation,
     saving_cells,
 )
 from gxsim.commands.changes.advise.worker_traits import WorkerTraits, collect_worker_traits
@@ -119,7 +119,7 @@ class CostTrials(NamedTuple):
     @classmethod
     def without_trial(cls, why: str, shapes: Sequence[str]) -> CostTrials:
         """Return the outcome if neither fewer nodes nor the *shapes* may be tried, for the reason *why*."""
-        rejection = NoAdvice(PRICE, NONE_APPLIES, why, change=FEWER_NODES)
+        rejection = NoAdvice(PRICE, verdict=NONE_APPLIES, why=why, change=FEWER_NODES)
         return cls([rejection], needs_nodes=False, shape_trials=dict.fromkeys(shapes, rejection))
 
 
@@ -146,7 +146,9 @@ def try_cost_changes(verifier: SavingsVerifier, original: Revision, shapes: Sequ
             with _recording_errors(trials, f"nodes {shape}"):
                 trials += _try_shape(verifier, original, shape, survive=survive, later=later)
             shape_trials[shape] = trials[-1]
-    trials += (NoAdvice(PRICE, NOT_TRIED, TRY_LIMIT_HINT, change=f"nodes {shape}") for shape in shapes[tries:])
+    trials += (
+        NoAdvice(PRICE, verdict=NOT_TRIED, why=TRY_LIMIT_HINT, change=f"nodes {shape}") for shape in shapes[tries:]
+    )
     return CostTrials(trials, needs_nodes=sizing is not None and sizing.needs_nodes, shape_trials=shape_trials)
 
 
@@ -156,7 +158,7 @@ def _recording_errors(trials: list[Trial], change: str) -> Iterator[None]:
     try:
         yield
     except ScenarioError as error:  # all pods may be bound to their nodes, or the Model may name a removed node
-        trials.append(NoAdvice(PRICE, NONE_APPLIES, f"cannot be simulated: {error}", change=change))
+        trials.append(NoAdvice(PRICE, verdict=NONE_APPLIES, why=f"cannot be simulated: {error}", change=change))
 
 
 def find_survived_failures(original: Revision) -> FailureTolerance:
@@ -207,7 +209,7 @@ def _try_removing_nodes(
     """
     names, command = [row.shape for row in sizing.records_of(REMOVED)], ["size", *_survive_options(survive)]
     if not names:
-        yield NoAdvice(PRICE, NO_GAIN, _explain_no_removal(sizing), change=FEWER_NODES)
+        yield NoAdvice(PRICE, verdict=NO_GAIN, why=_explain_no_removal(sizing), change=FEWER_NODES)
     for _ in range(tries):
         if not names:
             return
@@ -270,13 +272,13 @@ def _try_shape(
     traits = collect_worker_traits(workers, original.case.cluster)
     no_advice = partial(NoAdvice, PRICE, change=f"nodes {shape}")
     if why := _explain_unreplaceable(workers, traits):
-        yield no_advice(NONE_APPLIES, why)
+        yield no_advice(verdict=NONE_APPLIES, why=why)
         return
     labelled = traits.add_labels(shape, nodes)
     sizing = _propose(original, survive, verifier, [labelled], max_replicas=max_replicas)
     if not (rows := sizing.records_of(SCHEDULED)):
         why = f" for {sizing.shortage.workload}" if sizing.shortage else ""
-        yield no_advice(HARMS, f"no number of these nodes is enough{why}")
+        yield no_advice(verdict=HARMS, why=f"no number of these nodes is enough{why}")
         return
     description = f"replace {counted(len(workers), 'worker')} with {sum(row.nodes for row in rows)} of {rows[0].shape}"
     added = [Change("add_node", row.option.partition(" ")[2]) for row in rows]
@@ -339,22 +341,20 @@ def _evaluate_replacement(
     amount = saved["saved_per_month"]
     if amount is not None and amount <= 0:
         more = f"{format_money(-amount, saved['currency'])} a month more" if amount else "the same"
-        return no_advice(NO_GAIN, f"they cost {more}")
+        return no_advice(verdict=NO_GAIN, why=f"they cost {more}")
     harm = next(swap.harms(), "") or next(swap.later.describe_regressions(swap.changed_later), "")
     saves = "" if amount is None else f"it would save {format_money(amount, saved['currency'])} a month, but "
     if harm:
-        return no_advice(HARMS, saves + harm)
+        return no_advice(verdict=HARMS, why=saves + harm)
     verification = verifier.verify(verifier.prepare(swap.changed.case), survive)
     if verification.added:
-        return no_advice(HARMS, f"{saves}{verification.added}")
+        return no_advice(verdict=HARMS, why=f"{saves}{verification.added}")
     if verification.unknown:
-        return no_advice(UNKNOWN, saves + NOT_VERIFIED)
+        return no_advice(verdict=UNKNOWN, why=saves + NOT_VERIFIED)
     if amount is None and swap.new:
-        return no_advice(UNKNOWN, f"the saving is unknown: {swap.explain_unknown_saving()}")
-    return build_recommendation(
-        PRICE,
-        (amount is not None, amount or 0.0),
-        changes=changes,
+        return no_advice(verdict=UNKNOWN, why=f"the saving is unknown: {swap.explain_unknown_saving()}")
+    row = GainRow(
+        goal=PRICE,
         change=description,
         **saved,
         checked=verification.scope,
@@ -363,3 +363,4 @@ def _evaluate_replacement(
         command=shown[0],
         options=shlex.join(shown[1:]),
     )
+    return Recommendation(row, (amount is not None, amount or 0.0), changes=tuple(changes))

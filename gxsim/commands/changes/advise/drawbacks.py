@@ -2,47 +2,48 @@
 
 from collections.abc import Collection, Iterator
 from math import inf
-from typing import Any
+from typing import Annotated
 
 import numpy as np
 
 from gxsim.analysis.advice.whole_plan import WholePlan
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.commands.changes.advise.further_risks import FORECAST_PATHS
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.simulation.storage.forecast import FULL, P50, forecast_storage, has_hard_limit
 from gxsim.simulation.storage.growth_drivers import DAY_S
 from gxsim.simulation.storage.plan import has_storage_growth
 from gxsim.util.rng import Streams
 
 ZONE_DOWNTIME, TIME_TO_FULL = "downtime in a zone failure", "time until full"
-DRAWBACKS = TableSchema(
-    "drawbacks",
-    "What is worse with the whole plan than without it",
-    (
-        Column("object", str, "The Service, workload, node or PVC"),
-        Column("metric", str, f"Either {ZONE_DOWNTIME} or {TIME_TO_FULL}, which is the median"),
-        Column("zone", str, "The zone that fails; empty for a disk"),
-        Column("before_s", float, "The time without the plan; inf if it is permanent, or beyond three years"),
-        Column("after_s", float, "The time with the plan; empty if the harm has no known duration"),
-    ),
-    given_by=("gxsim advise",),
-)
+
+
+class DrawbackRow(Row, frozen=True):
+    """What is worse with the whole plan than without it."""
+
+    object: Annotated[str, "The Service, workload, node or PVC"]
+    metric: Annotated[str, f"Either {ZONE_DOWNTIME} or {TIME_TO_FULL}, which is the median"]
+    zone: Annotated[str, "The zone that fails; empty for a disk"]
+    before_s: Annotated[float | None, "The time without the plan; inf if it is permanent, or beyond three years"]
+    after_s: Annotated[float | None, "The time with the plan; empty if the harm has no known duration"]
+
+
+DRAWBACKS = TableSchema.of(DrawbackRow, "drawbacks", given_by=("gxsim advise",))
 MIN_SPEEDUP = 1.1  # chosen: a smaller change of a date is within the noise of the forecast
 
 
-def tabulate_drawbacks(today: SimulationStart, plan: WholePlan, fixed: Collection[str]) -> Table:
+def tabulate_drawbacks(today: SimulationStart, plan: WholePlan, fixed: Collection[str]) -> Table[DrawbackRow]:
     """Build the table ``drawbacks`` for *plan* in the cluster *today*. It keeps the *fixed* disks from filling."""
-    rows: list[dict[str, Any]] = []
+    rows = []
     for zone, (before, after) in plan.trade_offs:
-        row = {"object": after.name, "metric": ZONE_DOWNTIME, "zone": zone}
-        rows.append(row | {"before_s": before.downtime_s if before else 0.0, "after_s": after.downtime_s})
+        before_s = before.downtime_s if before else 0.0
+        rows.append(DrawbackRow(after.name, ZONE_DOWNTIME, zone, before_s=before_s, after_s=after.downtime_s))
     if plan.outcomes:
-        rows += (row for row in _list_earlier_disks(today, plan.outcomes.start) if row["object"] not in fixed)
-    return DRAWBACKS.table(rows)
+        rows += (row for row in _list_earlier_disks(today, plan.outcomes.start) if row.object not in fixed)
+    return DRAWBACKS.build(rows)
 
 
-def _list_earlier_disks(today: SimulationStart, planned: SimulationStart) -> Iterator[dict[str, Any]]:
+def _list_earlier_disks(today: SimulationStart, planned: SimulationStart) -> Iterator[DrawbackRow]:
     """Yield the disks and volumes of *today* that fill up sooner once it is *planned*, soonest first."""
     after = _forecast_full_days(planned)
     if not any(days < inf for days in after.values()):
@@ -50,8 +51,7 @@ def _list_earlier_disks(today: SimulationStart, planned: SimulationStart) -> Ite
     before = _forecast_full_days(today)
     for (kind, name), days in sorted(after.items(), key=lambda item: item[1]):
         if days * MIN_SPEEDUP < before.get((kind, name), 0.0):
-            row = {"object": name, "metric": TIME_TO_FULL, "zone": ""}
-            yield row | {"before_s": before[kind, name] * DAY_S, "after_s": days * DAY_S}
+            yield DrawbackRow(name, TIME_TO_FULL, zone="", before_s=before[kind, name] * DAY_S, after_s=days * DAY_S)
 
 
 def _forecast_full_days(cluster: SimulationStart) -> dict[tuple[str, str], float]:

@@ -32,7 +32,7 @@ class NodeReplacement:
         self.old = [node for node in before.nodes if node.name not in after.node_index]
         self.new = [node for node in after.nodes if node.name not in before.node_index]
         self.obstacles = list_drain_obstacles(changed.rolled_out)
-        self.blocked = {row["node"]: row for row in reversed(self.obstacles) if row["blocks"]}
+        self.blocked = {row.node: row for row in reversed(self.obstacles) if row.blocks}
 
     @cached_property
     def changed_later(self) -> FuturePods:
@@ -46,12 +46,12 @@ class NodeReplacement:
         if self.new and (names := self._orphaned_daemon_sets()):
             yield f"the DaemonSet of {listed(names, 2)} has no pod on the new nodes"
         for node, row in sorted(self.blocked.items()):
-            yield f"the drain of {node} is blocked ({': '.join(filter(None, [row['pod'], brief_text(row['why'])]))})"
-        yield from (describe_drain_side_effect(row) for row in self.obstacles if not row["blocks"])
+            yield f"the drain of {node} is blocked ({': '.join(filter(None, [row.pod, brief_text(row.why)]))})"
+        yield from (describe_drain_side_effect(row) for row in self.obstacles if not row.blocks)
 
     def undrainable_nodes(self) -> set[str]:
         """Return the names of the old nodes whose drain is blocked, or loses a voter or a webhook."""
-        return {*self.blocked, *(row["node"] for row in self.obstacles if row["cause"] in (LOST_VOTER, LOST_WEBHOOK))}
+        return {*self.blocked, *(row.node for row in self.obstacles if row.cause in (LOST_VOTER, LOST_WEBHOOK))}
 
     def _orphaned_daemon_sets(self) -> list[str]:
         """List the DaemonSets that ran on the old nodes and have no pod on the new ones, or on any if none are new."""

@@ -5,6 +5,8 @@ from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 
+from msgspec import structs
+
 from gxsim.analysis.advice.cause_fixes import fix_root_causes
 from gxsim.analysis.advice.try_fix import TrialBudget
 from gxsim.analysis.advice.whole_plan import PlanChecker, WholePlan, list_steps
@@ -16,6 +18,7 @@ from gxsim.analysis.outage.comparison import DOWNTIME_NOISE_S
 from gxsim.analysis.outage.impact import Impact, is_route
 from gxsim.analysis.outage.simulated_failure import PERMANENT_FAILURE_HORIZON_S
 from gxsim.analysis.remediation.fixes import Objection, ObjectionCode
+from gxsim.analysis.remediation.gains import GainRow
 from gxsim.analysis.remediation.outcomes import NODE
 from gxsim.analysis.remediation.plan import PatchPlan
 from gxsim.analysis.runs.failures import FailureKey
@@ -33,7 +36,6 @@ from gxsim.commands.changes.advise.trials import (
     Recommendation,
     Trial,
     build_cost_cells,
-    build_recommendation,
 )
 from gxsim.model.base.table import Joined
 from gxsim.model.k8s.names import is_in_namespace
@@ -114,35 +116,46 @@ class OutageAdvice:
         """
         for name in sorted(self.checker.before.sweep.down_now - self._open):
             if is_in_namespace(name, self.namespace):
-                yield NoAdvice(OUTAGE, NONE_APPLIES, "it is already down; repair it first", name)
+                yield NoAdvice(OUTAGE, verdict=NONE_APPLIES, why="it is already down; repair it first", object=name)
         for rank, risk in enumerate(self.risks):
             trial = self._judge(risk, rank)
             if isinstance(trial, NoAdvice) and risk in relieved:
-                trial = trial._replace(why=RELIEVED_LATER)
+                trial = structs.replace(trial, why=RELIEVED_LATER)
             yield trial
             if isinstance(trial, NoAdvice):  # a recommendation names them in its own row
                 root, *others = _list_victims(risk)
                 why = str(Objection(ObjectionCode.DEPENDENT, root))
-                yield from (NoAdvice(OUTAGE, NONE_APPLIES, why, name) for name in others)
+                yield from (NoAdvice(OUTAGE, verdict=NONE_APPLIES, why=why, object=name) for name in others)
         for names, code in ((self.background, ObjectionCode.BACKGROUND), (self.settled, ObjectionCode.SETTLED)):
-            yield from (NoAdvice(OUTAGE, NONE_APPLIES, code.value, name) for name in sorted(names))
+            yield from (NoAdvice(OUTAGE, verdict=NONE_APPLIES, why=code.value, object=name) for name in sorted(names))
 
     def _judge(self, risk: RiskRecord, rank: int) -> Trial:
         name, failure = _list_victims(risk)[0], _find_failure(risk)
         lost, fixes = failure.label if failure else "", select_fixes(self.fixes, [risk.key])
         if risk not in self._tried:
-            return NoAdvice(OUTAGE, NOT_TRIED, TRY_LIMIT_HINT, name, lost=lost)
+            return NoAdvice(OUTAGE, verdict=NOT_TRIED, why=TRY_LIMIT_HINT, object=name, lost=lost)
         left_out = dict(self.whole.left_out)
         for fix in fixes:
             if fix in left_out:
-                return NoAdvice(OUTAGE, HARMS, str(left_out[fix]), name, str(fix.action), lost)
+                return NoAdvice(
+                    OUTAGE, verdict=HARMS, why=str(left_out[fix]), object=name, change=str(fix.action), lost=lost
+                )
             if fix.label is Label.NO_FIX and fix.changes:
-                return NoAdvice(OUTAGE, HARMS if fix.does_harm else NO_GAIN, str(fix), name, lost=lost)
+                return NoAdvice(
+                    OUTAGE, verdict=HARMS if fix.does_harm else NO_GAIN, why=str(fix), object=name, lost=lost
+                )
             if failure and (downtime := _find_downtime(fix, risk)):
                 if self._waits_for_dependency(risk):
-                    return NoAdvice(OUTAGE, NO_GAIN, WAITS_FOR_DEPENDENCY, name, str(fix.action), lost)
+                    return NoAdvice(
+                        OUTAGE,
+                        verdict=NO_GAIN,
+                        why=WAITS_FOR_DEPENDENCY,
+                        object=name,
+                        change=str(fix.action),
+                        lost=lost,
+                    )
                 return self._recommend(risk, fix, downtime, failure, rank)
-        return NoAdvice(OUTAGE, NONE_APPLIES, " ".join(map(str, fixes)), name, lost=lost)
+        return NoAdvice(OUTAGE, verdict=NONE_APPLIES, why=" ".join(map(str, fixes)), object=name, lost=lost)
 
     def _list_inherited_outages(self, risk: RiskRecord) -> Iterator[tuple[FailureKey, Impact]]:
         """Yield the outages that the object of *risk* still has with the whole plan, through a dependency."""
@@ -175,10 +188,8 @@ class OutageAdvice:
         caveats = list(map(str, fix.conditions))
         if any(self._list_inherited_outages(risk)):
             caveats.append("it still goes down with a dependency")
-        return build_recommendation(
-            OUTAGE,
-            (-rank,),
-            changes=fix.changes,
+        row = GainRow(
+            goal=OUTAGE,
             **build_cost_cells(self.checker.before.start.state.cluster, fix),
             object=name,
             workload=str(risk.subject) if risk.subject.namespace else "",
@@ -193,6 +204,7 @@ class OutageAdvice:
             callers=len(callers),
             command=shlex.join(["lose", failure.target]),
         )
+        return Recommendation(row, (-rank,), changes=fix.changes)
 
 
 def _get_cause(risk: RiskRecord) -> RootCause:

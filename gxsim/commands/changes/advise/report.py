@@ -1,19 +1,18 @@
 """The report of ``gxsim advise``."""
 
 from collections import Counter
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 from math import isfinite
-from typing import Any
 
 from gxsim.analysis.base.fix_table import Fix, Label, list_fixes, select_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.capacity.load.load_result import NOW, format_multiple
-from gxsim.analysis.remediation.gains import GAINS
+from gxsim.analysis.remediation.gains import GAINS, GainRow
 from gxsim.commands.capacity.forecast.wording.days import describe_day, format_day
 from gxsim.commands.capacity.forecast.wording.steps import name_storage
 from gxsim.commands.changes.advise.advise import Improvements
-from gxsim.commands.changes.advise.drawbacks import TIME_TO_FULL, ZONE_DOWNTIME
+from gxsim.commands.changes.advise.drawbacks import TIME_TO_FULL, ZONE_DOWNTIME, DrawbackRow
 from gxsim.commands.changes.advise.fixes import (
     NOT_READY,
     TOO_FEW_NODES,
@@ -48,7 +47,6 @@ from gxsim.simulation.reasons import brief_text
 from gxsim.simulation.storage.growth_drivers import DAY_S
 from gxsim.util.sentences import Option, Sentence, gxsim_command
 
-Row = Mapping[str, Any]
 EFFECTS = {
     OUTAGE: ("reduces downtime", "reduce downtime"),
     OVERLOAD: ("prevents an overload", "prevent overloads"),
@@ -64,7 +62,7 @@ def advise_answer(result: Improvements, *, out_options: Sequence[Option] | None 
 
     The next step writes them, and repeats the *out_options*. With None, they are written already.
     """
-    gains, fixes = list(result.gains.typed_rows()), list_fixes(result.fixes)
+    gains, fixes = result.gains.records(), list_fixes(result.fixes)
     blocks = list(_list_blocks(result, gains, fixes))
     in_blocks = {subject for block in blocks for fix in block.fixes for subject in fix.subjects}
     headline = _headline(result, gains, fixes)
@@ -111,8 +109,8 @@ def outages_answer(advice: OutageAdvice, **_: object) -> Answer:
     return Answer(verdict=Verdict.AT_RISK, headline=headline, document=dict)
 
 
-def _headline(result: Improvements, gains: Sequence[Row], fixes: Sequence[Fix]) -> str:
-    counts, parts = Counter(gain["goal"] for gain in gains), list[str]()
+def _headline(result: Improvements, gains: Sequence[GainRow], fixes: Sequence[Fix]) -> str:
+    counts, parts = Counter(gain.goal for gain in gains), list[str]()
     counts[OUTAGE] = sum(fix.label is Label.FIX and fix in result.outage_advice.fixes for fix in fixes)
     for goal, verbs in EFFECTS.items():
         if count := counts[goal]:
@@ -139,7 +137,7 @@ def _outages_without_fix(result: Improvements, fixes: Sequence[Fix]) -> list[str
     return [name for name in result.outages if name not in helped]
 
 
-def _list_blocks(result: Improvements, gains: Sequence[Row], fixes: Sequence[Fix]) -> Iterator[Block]:
+def _list_blocks(result: Improvements, gains: Sequence[GainRow], fixes: Sequence[Fix]) -> Iterator[Block]:
     """Yield the first outage, the best change for each other goal, and then the other outages.
 
     Of the outages with a tried fix, only the first gets a block, and the table has the others.
@@ -159,12 +157,12 @@ def _list_blocks(result: Improvements, gains: Sequence[Row], fixes: Sequence[Fix
         why = " ".join(describe_reserve_problems(result.reserves)) if result.reserves.missed else ""
         why = why or "The other nodes lack the capacity for the pods of a failed node."
         yield Block(title="Nodes: too few", why=why, fixes=for_nodes)
-    best = {gain["goal"]: gain for gain in gains if gain["rank"] == 1}
+    best = {gain.goal: gain for gain in gains if gain.rank == 1}
     if gain := best.get(HEADROOM):
         why = "Its measured usage is well below its requests, so it blocks capacity that other pods could use."
-        yield Block(title=f"{gain['workload']}: requests too much", why=why, fixes=select_fixes(fixes, [HEADROOM])[:1])
+        yield Block(title=f"{gain.workload}: requests too much", why=why, fixes=select_fixes(fixes, [HEADROOM])[:1])
     if gain := best.get(PRICE):
-        why = f"The pods fit on fewer or cheaper nodes, with no new outage or overload in {gain['checked']}."
+        why = f"The pods fit on fewer or cheaper nodes, with no new outage or overload in {gain.checked}."
         yield Block(title="Nodes: cost more than necessary", why=why, fixes=select_fixes(fixes, [PRICE]))
     yield from outages[1:]
     yield from (block for position, block in enumerate(further) if position not in leading)
@@ -194,20 +192,18 @@ def _describe_further_risk(risk: FurtherRisk, fixes: Sequence[Fix]) -> Block:
     return Block(title=title, why=why, fixes=select_fixes(fixes, [risk.key]))
 
 
-def _is_in_block(gain: Row, subjects: Collection[str]) -> bool:
+def _is_in_block(gain: GainRow, subjects: Collection[str]) -> bool:
     """Return True if a block has the change *gain*. *subjects* are those of the fixes in all blocks."""
-    if gain["goal"] == OUTAGE:
-        return (gain["workload"] or gain["object"]) in subjects
-    return gain["rank"] == 1 or gain["goal"] not in (HEADROOM, PRICE)
+    if gain.goal == OUTAGE:
+        return (gain.workload or gain.object) in subjects
+    return gain.rank == 1 or gain.goal not in (HEADROOM, PRICE)
 
 
-def _change_grid(gains: Sequence[Row]) -> Grid:
+def _change_grid(gains: Sequence[GainRow]) -> Grid:
     """Tabulate *gains* with their conditions. The workloads with the same change and benefit share a row."""
     targets: dict[tuple[str, str, str], list[str]] = {}
     for gain in gains:
-        change = (
-            f"instead, {gain['change']}" if gain["goal"] == PRICE else gain["change"]
-        )  # the best saving has a block
+        change = f"instead, {gain.change}" if gain.goal == PRICE else gain.change  # the best saving has a block
         targets.setdefault((change, describe_benefit(gain), " ".join(list_conditions(gain))), []).append(_target(gain))
     rows, notes = [], {}
     for (change, benefit, conditions), names in targets.items():
@@ -218,8 +214,8 @@ def _change_grid(gains: Sequence[Row]) -> Grid:
     return Grid(name=GAINS.name, title="Changes by benefit", columns=columns, rows=tuple(rows), notes=notes)
 
 
-def _target(gain: Row) -> str:
-    return name_in(gain["workload"] or gain["object"]) or "nodes"
+def _target(gain: GainRow) -> str:
+    return name_in(gain.workload or gain.object) or "nodes"
 
 
 def _list_findings(result: Improvements) -> Iterator[str]:
@@ -230,15 +226,15 @@ def _list_findings(result: Improvements) -> Iterator[str]:
         yield f"Usage exceeds the requests of {listed(result.too_low, 2)}."
 
 
-def _describe_drawbacks(drawbacks: Table) -> Iterator[str]:
-    disks = [drawback for drawback in drawbacks.rows() if drawback["metric"] == TIME_TO_FULL]
+def _describe_drawbacks(drawbacks: Table[DrawbackRow]) -> Iterator[str]:
+    disks = [drawback for drawback in drawbacks.records() if drawback.metric == TIME_TO_FULL]
     if disks:
-        before, after = (format_day(disks[0][column] / DAY_S, None) for column in ("before_s", "after_s"))
-        today = f"in {before}" if isfinite(disks[0]["before_s"]) else "in over 3 years"
-        sentence = f"With the plan, the storage of {disks[0]['object']} is full in {after} instead of {today}."
-        others = [disk["object"] for disk in disks[1:]]
+        before, after = (format_day((time_s or 0.0) / DAY_S, None) for time_s in (disks[0].before_s, disks[0].after_s))
+        today = f"in {before}" if isfinite(disks[0].before_s or 0.0) else "in over 3 years"
+        sentence = f"With the plan, the storage of {disks[0].object} is full in {after} instead of {today}."
+        others = [disk.object for disk in disks[1:]]
         yield f"{sentence} That of {listed(others, 2)} also fills up sooner." if others else sentence
-    if names := [drawback["object"] for drawback in drawbacks.rows() if drawback["metric"] == ZONE_DOWNTIME]:
+    if names := [drawback.object for drawback in drawbacks.records() if drawback.metric == ZONE_DOWNTIME]:
         yield f"No capacity is kept for a whole zone, so the plan makes its failure worse for {listed(names, 2)}."
 
 
@@ -250,7 +246,7 @@ def _list_assumptions(result: Improvements) -> Iterator[str]:
 def _list_gaps(result: Improvements) -> Iterator[str]:
     if not result.reserves.missed:
         yield from map(Essential, describe_reserve_problems(result.reserves))
-    if untried := result.no_advice.columns["verdict"].count(NOT_TRIED):
+    if untried := sum(trial.verdict == NOT_TRIED for trial in result.no_advice.records()):
         subject = f"{counted(untried, 'more change')} might help. To try more than {result.tries}, raise "
         yield Sentence(subject, Option("--tries"), ".")
     if result.played_nodes < result.nodes or result.played_zones < result.zones:
@@ -260,7 +256,7 @@ def _list_gaps(result: Improvements) -> Iterator[str]:
     if result.is_by_usage and result.usage.is_partial:
         known = f"{result.usage.known} of {counted(result.usage.pods, 'pod')}"
         yield f"Usage is known for only {known}, so the others keep their requests."
-    if UNKNOWN in result.no_advice.columns["verdict"]:
+    if any(trial.verdict == UNKNOWN for trial in result.no_advice.records()):
         yield "Other node types would fit, but their saving is unknown."
 
 
@@ -271,12 +267,12 @@ def _list_options(result: Improvements) -> Iterator[str]:
         yield Detail("Add ", Option("--shape"), " to compare other node types.")
 
 
-def _outage_grid(gains: Sequence[Row]) -> Grid:
+def _outage_grid(gains: Sequence[GainRow]) -> Grid:
     """Tabulate the outages that the recommended changes *gains* shorten, with the worst failure behind each."""
     rows = tuple(
-        row(gain["object"], gain["lost"], ", ".join(gain["also_helps"]), str(gain["callers"] or ""))
+        row(gain.object, gain.lost, ", ".join(gain.also_helps), str(gain.callers or ""))
         for gain in gains
-        if gain["goal"] == OUTAGE
+        if gain.goal == OUTAGE
     )
     titles = ("Down", "Worst failure", "The fix also helps", "Dependants")
     columns = tuple(Heading(title, keep_if_constant=True) for title in titles)
@@ -285,9 +281,9 @@ def _outage_grid(gains: Sequence[Row]) -> Grid:
 
 def _rejected_grid(result: Improvements) -> Grid:
     groups: dict[tuple[str, ...], dict[str, None]] = {}
-    for item in result.no_advice.rows():
-        subject = ": ".join(filter(None, [item["object"], item["change"]]))
-        groups.setdefault((item["goal"], item["verdict"], item["why"]), {})[subject] = None
+    for item in result.no_advice.records():
+        subject = ": ".join(filter(None, [item.object, item.change]))
+        groups.setdefault((item.goal, item.verdict, item.why), {})[subject] = None
     rows = tuple(row(goal, ", ".join(subjects), verdict, why) for (goal, verdict, why), subjects in groups.items())
     columns = (Heading("Goal"), Heading("Subject"), *headings(NO_ADVICE, "verdict", "why"))
     return Grid(name=NO_ADVICE.name, title="Rejected or not tried", columns=columns, rows=rows)

@@ -21,6 +21,7 @@ from gxsim.analysis.edits.edits import parse_edits
 from gxsim.analysis.edits.lookup import WORKLOADS
 from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.placement.increments import PodIncrement
+from gxsim.analysis.remediation.gains import GainRow
 from gxsim.analysis.remediation.safety import check_edit
 from gxsim.commands.changes.advise.cost_changes import find_survived_failures
 from gxsim.commands.changes.advise.trials import (
@@ -33,8 +34,8 @@ from gxsim.commands.changes.advise.trials import (
     TRY_LIMIT_HINT,
     UNKNOWN,
     NoAdvice,
+    Recommendation,
     Trial,
-    build_recommendation,
 )
 from gxsim.errors import ScenarioError
 from gxsim.model.base.table import Joined, Table
@@ -66,14 +67,14 @@ def try_lower_requests(
         for row in rows:
             if (workload := workloads.get(row.workload)) is None:
                 why = "no Deployment, StatefulSet or DaemonSet in the input sets the requests of its pods"
-                yield NoAdvice(HEADROOM, NONE_APPLIES, why, row.workload)
+                yield NoAdvice(HEADROOM, verdict=NONE_APPLIES, why=why, object=row.workload)
                 continue
             resize, decision = sizer.propose(workload, row)
             if not resize.lowered:
                 yield _explain_kept_requests(cluster, decision)
             elif tried >= tries:
                 change = _describe_requests(workload, resize.requests)
-                yield NoAdvice(HEADROOM, NOT_TRIED, TRY_LIMIT_HINT, row.workload, change)
+                yield NoAdvice(HEADROOM, verdict=NOT_TRIED, why=TRY_LIMIT_HINT, object=row.workload, change=change)
             else:
                 caveats = [*_caveats(cluster, decision)]
                 yield _evaluate_requests(
@@ -86,11 +87,13 @@ def _explain_kept_requests(cluster: Cluster, decision: Resize) -> NoAdvice:
     workload = decision.workload
     if decision.hold:
         change = _describe_requests(workload, decision.requests)
-        return NoAdvice(HEADROOM, NONE_APPLIES, f"your decision: {decision.hold}", workload.key, change)
+        return NoAdvice(
+            HEADROOM, verdict=NONE_APPLIES, why=f"your decision: {decision.hold}", object=workload.key, change=change
+        )
     why = "its peaks need the requests, or they come from init containers or admission"
     if cluster.find_hpas(workload):
         why = "with lower requests, its HPA would add pods or no longer scale down"
-    return NoAdvice(HEADROOM, NONE_APPLIES, why, workload.key)
+    return NoAdvice(HEADROOM, verdict=NONE_APPLIES, why=why, object=workload.key)
 
 
 def _measure_headroom(revision: Revision, median: PodIncrement) -> tuple[int, int]:
@@ -139,27 +142,24 @@ def _evaluate_requests(
         changed = original.apply_edits(parse_edits({"set": assignments}))
         rollout = changed.rolled_out
     except ScenarioError as error:
-        return no_advice(NONE_APPLIES, f"cannot be simulated: {error}")
+        return no_advice(verdict=NONE_APPLIES, why=f"cannot be simulated: {error}")
     if rejection := next(iter(changed.refused.values()), None):
-        return no_advice(HARMS, f"the API server rejects it: {rejection.why}")
+        return no_advice(verdict=HARMS, why=f"the API server rejects it: {rejection.why}")
     if rollout.unready:
-        return no_advice(HARMS, "its rollout does not finish")
+        return no_advice(verdict=HARMS, why="its rollout does not finish")
     headroom, headroom_n1 = _measure_headroom(changed, median)
     if (headroom_n1, headroom) <= room[::-1]:
         why = "its rollout is paused or waits for pods to be deleted" if rollout.held else "no more pods fit"
-        return no_advice(NO_GAIN, why)
+        return no_advice(verdict=NO_GAIN, why=why)
     verification = verifier.verify(verifier.prepare(changed.case), find_survived_failures(original))
     if verification.added:
-        return no_advice(HARMS, str(verification.added))
+        return no_advice(verdict=HARMS, why=str(verification.added))
     if verification.unknown:
-        return no_advice(UNKNOWN, NOT_VERIFIED)
+        return no_advice(verdict=UNKNOWN, why=NOT_VERIFIED)
     if interrupted := [gap.name for gap in rollout.interrupted]:
         caveats = [f"the rollout briefly takes down {listed(interrupted, 2)}", *caveats]
-    return build_recommendation(
-        HEADROOM,
-        (headroom_n1 - room[1], headroom - room[0]),
-        [requests_patch(workload, requests, (f"Fix: {description}", *(f"Note: {text}" for text in caveats)))],
-        changes=(Change("set", text) for text in assignments),
+    row = GainRow(
+        goal=HEADROOM,
         object=workload.key,
         workload=workload.key,
         change=description,
@@ -171,4 +171,10 @@ def _evaluate_requests(
         caveat=Joined(tuple(caveats), "; "),
         command="whatif",
         options=shlex.join(word for text in assignments for word in ("--set", text)),
+    )
+    return Recommendation(
+        row,
+        (headroom_n1 - room[1], headroom - room[0]),
+        [requests_patch(workload, requests, (f"Fix: {description}", *(f"Note: {text}" for text in caveats)))],
+        changes=tuple(Change("set", text) for text in assignments),
     )

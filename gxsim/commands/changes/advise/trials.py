@@ -1,34 +1,35 @@
 """The result tables of ``advise``, and the outcome of trying one change."""
 
-from collections.abc import Iterable, Sequence
-from typing import Any, NamedTuple
+from collections.abc import Sequence
+from typing import Annotated, Any, NamedTuple
 
 from gxsim.analysis.base.change import Change
 from gxsim.analysis.base.fix_table import Fix
 from gxsim.analysis.base.patch import Patch
 from gxsim.analysis.placement.cost import ADDED, REMOVED, cost_table
 from gxsim.analysis.remediation.fixes import find_copied_node
-from gxsim.analysis.remediation.gains import GAINS, GIVEN_BY, GOAL, OBJECT
+from gxsim.analysis.remediation.gains import GIVEN_BY, Beneficiary, GainGoal, GainRow
 from gxsim.loader.nodes.cloned_nodes import with_cloned_nodes
-from gxsim.model.base.table import Column, TableSchema
+from gxsim.model.base.table import Row, TableSchema
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.node import Node
 
 OUTAGE, DRAIN, OVERLOAD, DISK, HEADROOM, PRICE = "outage", "drain", "overload", "disk", "headroom", "price"
 GOALS = OUTAGE, OVERLOAD, DRAIN, DISK, HEADROOM, PRICE  # in the order in which the plan takes them up
-NO_ADVICE = TableSchema(
-    "no_advice",
-    "Changes that do harm or do not help, and those that were not tried",
-    (
-        GOAL,
-        OBJECT,
-        Column("lost", str, "The node or zone whose failure takes the object down, if any", "Lost"),
-        Column("change", str, "The change, if a specific one was tried", "Change"),
-        Column("verdict", str, "harms, no gain, unknown, no change applies, or not tried", "Verdict"),
-        Column("why", str, "Why it is rejected or was not tried", "Why"),
-    ),
-    GIVEN_BY,
-)
+
+
+class NoAdvice(Row, frozen=True):
+    """Changes that do harm or do not help, and those that were not tried."""
+
+    goal: GainGoal
+    object: Beneficiary = ""
+    lost: Annotated[str, "The node or zone whose failure takes the object down, if any", "Lost"] = ""
+    change: Annotated[str, "The change, if a specific one was tried", "Change"] = ""
+    verdict: Annotated[str, "harms, no gain, unknown, no change applies, or not tried", "Verdict"] = ""
+    why: Annotated[str, "Why it is rejected or was not tried", "Why"] = ""
+
+
+NO_ADVICE = TableSchema.of(NoAdvice, "no_advice", given_by=GIVEN_BY)
 HARMS, NO_GAIN, UNKNOWN, NONE_APPLIES, NOT_TRIED = "harms", "no gain", "unknown", "no change applies", "not tried"
 NOT_VERIFIED = "some failures could not be simulated"
 TRY_LIMIT_HINT = "raise --tries to include it"
@@ -41,36 +42,13 @@ class Recommendation(NamedTuple):
     unless no options do.
     """
 
-    row: dict[str, Any]
+    row: GainRow
     merit: tuple[float, ...]
     patches: Sequence[Patch] = ()
     changes: tuple[Change, ...] = ()
 
 
-class NoAdvice(NamedTuple):
-    """A change that was rejected or not tried, as a row of ``no_advice``."""
-
-    goal: str
-    verdict: str
-    why: str
-    object: str = ""
-    change: str = ""
-    lost: str = ""
-
-
 Trial = Recommendation | NoAdvice
-
-
-def build_recommendation(
-    goal: str, merit: tuple[float, ...], patches: Sequence[Patch] = (), changes: Iterable[Change] = (), **cells: Any
-) -> Recommendation:
-    """Build a Recommendation from the *cells* of its row in ``gains``, with defaults for the other columns.
-
-    *merit* is its sort key among the recommendations for the same *goal*; higher ranks first.
-    """
-    empty = {column.name: "" if column.type is str else None for column in GAINS.columns}
-    row = {**empty, "goal": goal, "also_helps": (), "saved_per_month": 0.0, **cells}
-    return Recommendation(row, merit, patches, tuple(changes))
 
 
 def build_cost_cells(cluster: Cluster, fix: Fix) -> dict[str, Any]:

@@ -4,17 +4,22 @@ from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from gxsim.analysis.base.fix_table import FIXES, Fix, defer_fixes, list_fixes, select_fixes
+from gxsim.analysis.base.fix_table import FIXES, Fix, FixRow, defer_fixes, list_fixes, select_fixes
 from gxsim.analysis.base.verdict import Verdict, derive_verdict, fails_as_unknown
 from gxsim.analysis.comparison.placement_diff import (
     Difference,
 )
+from gxsim.analysis.edits.rollouts import InterruptedServiceRow
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.targets.exceptions import EXCEPTIONS, suggest_last_day
+from gxsim.analysis.targets.exceptions import EXCEPTIONS, ExceptionRow, suggest_last_day
 from gxsim.analysis.targets.suite import Suite
 from gxsim.commands.changes.diff.finding_order import ANY_RESTART, is_about_deploying, order_findings
-from gxsim.commands.changes.diff.rules.connection_table import CONNECTION_CHANGES, filter_by_namespace
+from gxsim.commands.changes.diff.rules.connection_table import (
+    CONNECTION_CHANGES,
+    ConnectionChangeRow,
+    filter_by_namespace,
+)
 from gxsim.commands.changes.diff.rules.measured import (
     MemoryCut,
 )
@@ -27,6 +32,7 @@ from gxsim.commands.changes.review.findings import (
     UNRENDERED,
     WARNING,
     Finding,
+    FindingRow,
     findings_table,
     has_failing_finding,
     is_failing,
@@ -59,9 +65,9 @@ class DiffResult(Difference):
     rollout target. ``unmeasured_limits`` names the workloads without usage that get a first or lower memory limit.
     """
 
-    findings: Table = field(default_factory=lambda: FINDINGS.table(()))
-    fixes: Table = field(default_factory=lambda: FIXES.table(()))
-    connection_changes: Table = field(default_factory=lambda: CONNECTION_CHANGES.table(()))
+    findings: Table[FindingRow] = field(default_factory=lambda: FINDINGS.build(()))
+    fixes: Table[FixRow] = field(default_factory=lambda: FIXES.build(()))
+    connection_changes: Table[ConnectionChangeRow] = field(default_factory=lambda: CONNECTION_CHANGES.build(()))
     drift: SnapshotDrift = field(default_factory=SnapshotDrift)  # between the snapshot and the old manifests
     fail_on: str = "error"
     replaced: tuple[str, ...] = ()
@@ -74,8 +80,8 @@ class DiffResult(Difference):
     lacking: tuple[str, ...] = ()
     unmeasured_limits: tuple[str, ...] = ()
     cuts_below_request: tuple[MemoryCut, ...] = field(default=(), repr=False)  # among ``unmeasured_limits``
-    expected: Table = field(default_factory=lambda: EXPECTED.table(()))
-    exceptions: Table = field(default_factory=lambda: EXCEPTIONS.table(()))
+    expected: Table[ExpectedRow] = field(default_factory=lambda: EXPECTED.build(()))
+    exceptions: Table[ExceptionRow] = field(default_factory=lambda: EXCEPTIONS.build(()))
     unrendered: tuple[Unrendered, ...] = ()
     changed_unrendered: tuple[Unrendered, ...] = ()
     has_assumed_nodes: bool = False
@@ -104,14 +110,14 @@ class DiffResult(Difference):
         return propose_for_findings(self.acceptance.judge, failing, suggest_last_day(Path(self.suite_file).parent))
 
     @property
-    def unexcused_interruptions(self) -> Table:
+    def unexcused_interruptions(self) -> Table[InterruptedServiceRow]:
         """The rows of ``down_services`` that no rollout target allows."""
-        return self.down_services.where(lambda row: row["service"] not in self.allowed_downtime)
+        return self.down_services.keep(lambda row: row.service not in self.allowed_downtime)
 
     @property
     def harm(self) -> Verdict:
         """Return the worst effect of the change. Downtime that any restart causes counts only if it is permanent."""
-        is_disruptive = any(self.unexcused_interruptions.columns["for_good"])
+        is_disruptive = any(row.for_good for row in self.unexcused_interruptions.records())
         is_uncertain = bool(self.unjudged or self.lacking or self.changed_unrendered)
         return max(
             worst_verdict(self.all_findings), derive_verdict(is_uncertain=is_uncertain, has_warnings=is_disruptive)

@@ -2,10 +2,10 @@
 
 from collections.abc import Hashable, Iterable
 from dataclasses import dataclass, field, replace
-from typing import Any, NamedTuple, TypeGuard
+from typing import Annotated, Any, NamedTuple, TypeGuard
 
 from gxsim.analysis.base.assumed_load import Assumption
-from gxsim.analysis.base.fix_table import Fix, Label, list_fixes
+from gxsim.analysis.base.fix_table import Fix, FixRow, Label, list_fixes
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.gaps.unknown_processes import notes_on_processes
 from gxsim.analysis.outage.impact import Impact
@@ -13,13 +13,13 @@ from gxsim.analysis.remediation.pool_limits import raise_pool_limits_for_all
 from gxsim.analysis.remediation.proposal import Proposal, Remedy
 from gxsim.analysis.remediation.unblock import raise_quota_for_all
 from gxsim.analysis.runs.preemption import Preemptor
-from gxsim.analysis.targets.importance import IMPORTANCE_COLUMNS, ORDINARY, Rating
+from gxsim.analysis.targets.importance import ORDINARY, ImportanceNumber, ImportanceReason, Rating
 from gxsim.analysis.targets.judge import Judgement
 from gxsim.analysis.targets.severe_harm import SevereHarm
 from gxsim.errors import Argument, ScenarioError
 from gxsim.model.base.notes import Note
 from gxsim.model.base.object_ref import ObjectRef
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.k8s.names import namespace_in
 from gxsim.model.spec.suite import DATA_LOSS, Accepted, Disruption
 from gxsim.simulation.reasons import Reason, ReasonCode
@@ -492,29 +492,31 @@ CATALOGUE = {
     ),
 }
 RULES = {name: rule.description for name, rule in CATALOGUE.items()}
-FINDINGS = TableSchema(
-    "findings",
-    "Problems that a change introduces or that already exist, worst first",
-    (
-        Column("object", str, "Namespace and name of the object; or a node, control plane or cluster", "Object"),
-        Column("rule", str, "Rule ID, such as replicas or node-loss", "Rule"),
-        Column("severity", str, "error, warning, info, or accepted (by an exception in the suite)", "Severity"),
-        Column("file", str, "File that causes the finding, even if the change deletes it; empty if unknown", "File"),
-        Column("line", int, "Line in that file; empty if unknown", "Line"),
-        Column("before", str, "State before the change", "Before"),
-        Column("after", str, "State after the change", "After"),
-        Column("message", str, "Full description, without the object's name"),
-        Column("summary", str, "Short description that names the object"),
-        Column("downtime_s", float, "The downtime if a node or zone fails after the change; inf if it is permanent"),
-        Column("cause", str, "Kind, namespace and name of the object that causes the finding; empty if unknown"),
-        Column("reason", str, "Reason given by the exception that accepts the finding"),
-        Column("last_day", str, "Last day of that exception"),
-        Column("fix", str, "The text of its row in the table fixes; empty if it needs no action", "Fix"),
-        Column("fix_label", str, "The label of that row: Fix only if the change was tried"),
-        *IMPORTANCE_COLUMNS,
-    ),
-    given_by=("gxsim diff", "gxsim whatif", "gxsim check"),
-)
+
+
+class FindingRow(Row, frozen=True):
+    """Problems that a change introduces or that already exist, worst first."""
+
+    object: Annotated[str, "Namespace and name of the object; or a node, control plane or cluster", "Object"]
+    rule: Annotated[str, "Rule ID, such as replicas or node-loss", "Rule"]
+    severity: Annotated[str, "error, warning, info, or accepted (by an exception in the suite)", "Severity"]
+    file: Annotated[str, "File that causes the finding, even if the change deletes it; empty if unknown", "File"]
+    line: Annotated[int | None, "Line in that file; empty if unknown", "Line"]
+    before: Annotated[str, "State before the change", "Before"]
+    after: Annotated[str, "State after the change", "After"]
+    message: Annotated[Reason | str, "Full description, without the object's name"]
+    summary: Annotated[str, "Short description that names the object"]
+    downtime_s: Annotated[float | None, "The downtime if a node or zone fails after the change; inf if it is permanent"]
+    cause: Annotated[str, "Kind, namespace and name of the object that causes the finding; empty if unknown"]
+    reason: Annotated[str, "Reason given by the exception that accepts the finding"]
+    last_day: Annotated[str, "Last day of that exception"]
+    fix: Annotated[str, "The text of its row in the table fixes; empty if it needs no action", "Fix"]
+    fix_label: Annotated[str, "The label of that row: Fix only if the change was tried"]
+    importance: ImportanceNumber
+    importance_reason: ImportanceReason
+
+
+FINDINGS = TableSchema.of(FindingRow, "findings", given_by=("gxsim diff", "gxsim whatif", "gxsim check"))
 
 
 class Downtime(NamedTuple):
@@ -768,21 +770,21 @@ def rank_findings(findings: Iterable[Finding]) -> list[Finding]:
     return sorted(findings, key=rank)
 
 
-def findings_table(findings: Iterable[Finding], fixes: Table, *, by_rule: bool = True) -> Table:
+def findings_table(findings: Iterable[Finding], fixes: Table[FixRow], *, by_rule: bool = True) -> Table[FindingRow]:
     """Build the table ``findings``, sorted by severity. It reads the table *fixes* only once it is read itself.
 
     Within a severity, rows are ranked by damage and rule if *by_rule* is set, and otherwise keep their order.
     """
     ordered = sorted(rank_findings(findings) if by_rule else findings, key=lambda item: SEVERITIES.index(item.severity))
 
-    def build() -> Table:
+    def build() -> Table[FindingRow]:
         by_finding = index_fixes(fixes)
-        return FINDINGS.table(_row(finding, by_finding.get(finding.key)) for finding in ordered)
+        return FINDINGS.build(_row(finding, by_finding.get(finding.key)) for finding in ordered)
 
     return FINDINGS.deferred(build)
 
 
-def index_fixes(fixes: Table) -> dict[str, Fix]:
+def index_fixes(fixes: Table[FixRow]) -> dict[str, Fix]:
     """Return the first of *fixes* for each finding, by its key. An action takes precedence over ``No fix``."""
     by_finding: dict[str, Fix] = {}
     for fix in sorted(list_fixes(fixes), key=lambda fix: fix.label is Label.NO_FIX):
@@ -791,13 +793,22 @@ def index_fixes(fixes: Table) -> dict[str, Fix]:
     return by_finding
 
 
-def _row(finding: Finding, fix: Fix | None) -> dict[str, Any]:
-    row = finding.rating.cells | {
-        "cause": f"{finding.cause[0]} {qualified_name(finding.cause)}" if finding.cause else "",
-        "message": finding.full_message,
-        "downtime_s": finding.downtime.after_s if finding.downtime else None,
-        "fix": fix.text.removesuffix(".") if fix else "",
-        "fix_label": str(fix.label) if fix else "",
-    }
-    names = (column.name for column in FINDINGS.columns if column.name not in row)
-    return row | {name: getattr(finding, name) for name in names}
+def _row(finding: Finding, fix: Fix | None) -> FindingRow:
+    return FindingRow(
+        object=finding.object,
+        rule=finding.rule,
+        severity=finding.severity,
+        file=finding.file,
+        line=finding.line,
+        before=finding.before,
+        after=finding.after,
+        message=finding.full_message,
+        summary=finding.summary,
+        downtime_s=finding.downtime.after_s if finding.downtime else None,
+        cause=f"{finding.cause[0]} {qualified_name(finding.cause)}" if finding.cause else "",
+        reason=finding.reason,
+        last_day=finding.last_day,
+        fix=fix.text.removesuffix(".") if fix else "",
+        fix_label=str(fix.label) if fix else "",
+        **finding.rating.cells,
+    )

@@ -4,6 +4,8 @@ from dataclasses import replace
 from functools import cached_property
 from typing import NamedTuple
 
+from msgspec import structs
+
 from gxsim.analysis.advice.adviser import Adviser
 from gxsim.analysis.drain.blockers import Obstacle
 from gxsim.analysis.drain.impacts import find_obstacle_impact
@@ -99,8 +101,8 @@ class ChangeCauses:
         """Return the harmful obstacles that *finding* stands for, if it is about the drain of a removed node."""
         if finding.rule != DRAIN_RULE or finding.is_symptom:
             return []
-        rows = (row for row in self._result.difference.drain_obstacles.typed_rows() if row["node"] == finding.object)
-        impacts = (find_obstacle_impact(self._result.before.state, Obstacle(**row)) for row in rows)
+        rows = (row for row in self._result.difference.drain_obstacles.records() if row.node == finding.object)
+        impacts = (find_obstacle_impact(self._result.before.state, Obstacle(**structs.asdict(row))) for row in rows)
         harmful = [impact for impact in impacts if impact.is_harm and not impact.missing_pods]
         if finding.severity != ERROR:  # its other side effects are left to -v
             harmful = [impact for impact in harmful if impact.loses_files]

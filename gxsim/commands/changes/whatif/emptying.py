@@ -1,9 +1,10 @@
 """Find the nodes that could be emptied, and the pods that prevent it."""
 
 from collections.abc import Container, Sequence
-from typing import Any
+from typing import Annotated
 
 import numpy as np
+from msgspec import structs
 
 from gxsim.analysis.fit.checker import FitChecker
 from gxsim.analysis.fit.displaced_pods import NodeDisruption, is_reschedulable
@@ -19,31 +20,31 @@ from gxsim.analysis.state.pdb_eviction import eviction_blocker
 from gxsim.kube.node_pools.disruption import NodeDecision
 from gxsim.kube.scheduler import DEFAULT_PROFILE, SchedulerProfile
 from gxsim.kube.state import PENDING, ClusterState, pod_workload_kind
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.spec.model import Model
 from gxsim.simulation.raft.control_plane_roles import find_protected_nodes
 
-EMPTYING = TableSchema(
-    "emptying",
-    "Whether each node can be emptied, and which pods prevent it",
-    (
-        Column("node", str, "Name of the node", "Node"),
-        Column("pods", int, "Pods on it", "Pods"),
-        Column("daemons", int, "Pods of DaemonSets and static pods, which end with the node"),
-        Column("bare", int, "Pods without a controller, which nothing replaces"),
-        Column("on_volumes", int, "Pods whose volume only this node reaches"),
-        Column("to_move", int, "The other pods, which need a new node", "To move"),
-        Column("pending", int, "Pods for which no other node fits"),
-        Column("refused", int, "Pods whose replacements admission rejects"),
-        Column("out_of_memory", str, "Nodes that would run out of memory at actual usage; null: unknown"),
-        Column("held_by_budgets", int, "Pods whose eviction a PDB currently blocks"),
-        Column("keep_autoscaler", str, "Why its autoscaler keeps it even if all others stay; null: unknown"),
-        Column("can", bool, "Whether the node can be emptied alone"),
-        Column("together", bool, "Whether it can be emptied with all others marked so"),
-        Column("control_plane", bool, "Whether it may run the control plane, which rules out its removal"),
-    ),
-    given_by=("gxsim whatif",),
-)
+
+class EmptyingRow(Row, frozen=True):
+    """Whether each node can be emptied, and which pods prevent it."""
+
+    node: Annotated[str, "Name of the node", "Node"]
+    pods: Annotated[int, "Pods on it", "Pods"]
+    daemons: Annotated[int, "Pods of DaemonSets and static pods, which end with the node"]
+    bare: Annotated[int, "Pods without a controller, which nothing replaces"]
+    on_volumes: Annotated[int, "Pods whose volume only this node reaches"]
+    to_move: Annotated[int, "The other pods, which need a new node", "To move"]
+    pending: Annotated[int, "Pods for which no other node fits"]
+    refused: Annotated[int, "Pods whose replacements admission rejects"]
+    out_of_memory: Annotated[str | None, "Nodes that would run out of memory at actual usage; null: unknown"]
+    held_by_budgets: Annotated[int, "Pods whose eviction a PDB currently blocks"]
+    keep_autoscaler: Annotated[str | None, "Why its autoscaler keeps it even if all others stay; null: unknown"]
+    can: Annotated[bool, "Whether the node can be emptied alone"]
+    together: Annotated[bool, "Whether it can be emptied with all others marked so"] = False
+    control_plane: Annotated[bool, "Whether it may run the control plane, which rules out its removal"] = False
+
+
+EMPTYING = TableSchema.of(EmptyingRow, "emptying", given_by=("gxsim whatif",))
 
 
 def build_emptying_table(
@@ -51,7 +52,7 @@ def build_emptying_table(
     model: Model | None = None,
     profile: SchedulerProfile = DEFAULT_PROFILE,
     decisions: Sequence[NodeDecision] = (),
-) -> Table:
+) -> Table[EmptyingRow]:
     """Build the ``emptying`` table: for each node, whether its pods fit on the other nodes.
 
     ``together`` marks a set of nodes that can all be removed, chosen emptiest first. In a very large cluster, only the
@@ -70,23 +71,23 @@ def build_emptying_table(
     )
     rows = dict(zip(emptiest, node_rows, strict=True))
     for node in find_protected_nodes(state, model).intersection(rows):
-        rows[node] |= {"can": False, "control_plane": True}
+        rows[node] = structs.replace(rows[node], can=False, control_plane=True)
     for decision in (decision for decision in decisions if decision.node in rows):
-        rows[decision.node]["keep_autoscaler"] = describe_keeping(decision)
+        rows[decision.node] = structs.replace(rows[decision.node], keep_autoscaler=describe_keeping(decision))
     removed: list[int] = []
-    for node in sorted((node for node, row in rows.items() if row["can"]), key=lambda node: (rows[node]["pods"], node)):
+    for node in sorted((node for node, row in rows.items() if row.can), key=lambda node: (rows[node].pods, node)):
         rescheduled = FitChecker(state, profile, NodeDisruption.DRAIN).reschedule((*removed, node))
         must_stay = (
             rescheduled.pending or _find_pinned_pods(state, (*removed, node)) or nodes_out_of_memory(rescheduled, model)
         )
         if len(removed) + 1 < len(nodes) and not must_stay:
             removed.append(node)
-    return EMPTYING.table({**row, "together": node in removed} for node, row in rows.items())
+    return EMPTYING.build(structs.replace(row, together=node in removed) for node, row in rows.items())
 
 
 def _build_emptying_row(
     state: ClusterState, node: int, *, irreplaceable: Container[int], model: Model, profile: SchedulerProfile
-) -> dict[str, Any]:
+) -> EmptyingRow:
     """Check whether *node* alone can be emptied.
 
     *irreplaceable* holds the pods whose replacements admission rejects.
@@ -98,21 +99,20 @@ def _build_emptying_row(
     rescheduled = FitChecker(state, profile, NodeDisruption.DRAIN).reschedule((node,))
     pending, overcommitted = len(rescheduled.pending), nodes_out_of_memory(rescheduled, model)
     rejected = sum(pod in irreplaceable for pod in pods if pod not in daemons)
-    return {
-        "node": state.nodes[node].name,
-        "pods": len(pods),
-        "daemons": len(daemons),
-        "bare": len(bare),
-        "on_volumes": len(pinned),
-        "to_move": len(pods) - len(daemons) - len(bare) - len(pinned),
-        "pending": pending,
-        "refused": rejected,
-        "out_of_memory": None if overcommitted is None else ", ".join(overcommitted),
-        "held_by_budgets": sum(eviction_blocker(state, pod) is not None for pod in pods if pod not in daemons),
-        "keep_autoscaler": describe_scale_down_blockers(state, node),
-        "control_plane": False,
-        "can": not (bare or pinned or pending or rejected or overcommitted) and len(state.nodes) > 1,
-    }
+    return EmptyingRow(
+        node=state.nodes[node].name,
+        pods=len(pods),
+        daemons=len(daemons),
+        bare=len(bare),
+        on_volumes=len(pinned),
+        to_move=len(pods) - len(daemons) - len(bare) - len(pinned),
+        pending=pending,
+        refused=rejected,
+        out_of_memory=None if overcommitted is None else ", ".join(overcommitted),
+        held_by_budgets=sum(eviction_blocker(state, pod) is not None for pod in pods if pod not in daemons),
+        keep_autoscaler=describe_scale_down_blockers(state, node),
+        can=not (bare or pinned or pending or rejected or overcommitted) and len(state.nodes) > 1,
+    )
 
 
 def _find_pinned_pods(state: ClusterState, nodes: tuple[int, ...]) -> list[int]:

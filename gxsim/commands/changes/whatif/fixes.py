@@ -108,7 +108,7 @@ def _share_candidates(findings: Sequence[Finding], adviser: Adviser) -> dict[str
 
 def _estimate_rollout_work(result: WhatIf) -> int:
     """Estimate the work of making the changes of *result* in as many orders of pods as it has needed."""
-    pods = sum(result.difference.moves.columns["pods"])
+    pods = sum(move.pods for move in result.difference.moves.records())
     orders = max(1, sum(len(runs.outcomes) for runs in result.order_runs))
     return orders * (estimate_work(result.before.state) + WORK_PER_DISPLACED_POD * pods)
 
@@ -117,7 +117,7 @@ def _prepare_obstacle(result: WhatIf, finding: Finding, impact: Impact, proposal
     """Return one of the obstacles that *finding* stands for. A fix may rename its pod, so the cause is a surer key."""
     assert impact.obstacle is not None
     node, pod, cause = impact.obstacle.node, impact.obstacle.pod, str(impact.obstacle.cause)
-    counts = Counter((row["node"], str(row["cause"])) for row in result.difference.drain_obstacles.rows())
+    counts = Counter((row.node, str(row.cause)) for row in result.difference.drain_obstacles.records())
     where = (("node", node), ("cause", cause)) if counts[node, cause] == 1 else (("pod", pod),)
     cluster = result.before.case.cluster
     candidates = [with_nodes_first(draft_fix(item, cluster)) for item in proposal.candidates]
@@ -157,6 +157,6 @@ def _advise_on_pools(result: WhatIf) -> Iterator[Fix]:
 def _advise_on_races(result: WhatIf) -> Iterator[Fix]:
     """Yield advice for the Services that go down only in other orders of pods, unless a finding has them."""
     reported = {finding.object for finding in result.review.all_findings if finding.rule == NO_ENDPOINT}
-    races = result.races.where(lambda race: race["outcome"] != Outcome.GOES_DOWN or race["object"] not in reported)
+    races = result.races.keep(lambda race: race.outcome != Outcome.GOES_DOWN or race.object not in reported)
     for proposal in propose_for_races(races):
         yield Fix(Label.TO_DO, str(proposal) + ".", (ORDER_SUBJECT,))

@@ -3,10 +3,11 @@
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
+from typing import Annotated
 
 from gxsim.analysis.after.final_state import FinalState
 from gxsim.analysis.base.change import Change
-from gxsim.analysis.base.fix_table import Fix, defer_fixes, list_finding_fixes
+from gxsim.analysis.base.fix_table import Fix, FixRow, defer_fixes, list_finding_fixes
 from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.verdict import Verdict, fails_as_unknown
 from gxsim.analysis.comparison.placement_diff import Difference
@@ -15,24 +16,25 @@ from gxsim.analysis.gaps.accepted_gaps import find_accepted_gaps
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.inputs.input_summary import InputSummary, missing_storage_class_notes
 from gxsim.analysis.inputs.missing_kinds import add_missing_kind_notes
-from gxsim.analysis.outage.races import OrderRuns, Outcome, combine_races, races_in_namespace, races_verdict
+from gxsim.analysis.outage.races import OrderRuns, Outcome, RaceRow, combine_races, races_in_namespace, races_verdict
 from gxsim.analysis.placement.cost import CostRow, add_settled_cost, compute_saving
 from gxsim.analysis.placement.local_images import notes_on_images
 from gxsim.analysis.placement.place import Placed
 from gxsim.analysis.placement.scale_down import ScaleDown, ScaleDownRow, predict_remaining_nodes, predict_scale_down
 from gxsim.analysis.state.entry_nodes import entry_node_notes
+from gxsim.analysis.targets.root_causes import RootCauseRow
 from gxsim.analysis.targets.suite import Suite, with_suite
 from gxsim.commands.changes.check.rules.volume_space_rules import notes_on_unknown_disks
 from gxsim.commands.changes.diff.diff import review_revisions
 from gxsim.commands.changes.diff.result import DiffResult
 from gxsim.commands.changes.diff.rules.measured import notes_on_memory_cuts
-from gxsim.commands.changes.review.findings import check_fail_on, has_failing_finding, notes_on_undecided
-from gxsim.commands.changes.whatif.emptying import build_emptying_table
+from gxsim.commands.changes.review.findings import FindingRow, check_fail_on, has_failing_finding, notes_on_undecided
+from gxsim.commands.changes.whatif.emptying import EmptyingRow, build_emptying_table
 from gxsim.kube.state import ClusterState
 from gxsim.kube.state.usage import UsageCoverage
 from gxsim.loader.control_plane.nodes import remove_nodes_from_model
 from gxsim.model.base.notes import UNKNOWN, Action, NoGap, Note
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Column, Row, Table, TableSchema
 from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.node_pool import find_pool
 from gxsim.simulation.storage.replica_disks import ReplicaDisks
@@ -47,18 +49,19 @@ FIGURES_BY_CHANGE = TableSchema(
     ),
     given_by=("gxsim whatif",),
 )
-STEPS = TableSchema(
-    "steps",
-    "What each change moved",
-    (
-        Column("change", str, "The change", "Change"),
-        Column("moved", int, "Pods that run on another node than before", "Moved"),
-        Column("new", int, "Pods that are created", "Created"),
-        Column("gone", int, "Pods that are deleted", "Deleted"),
-        Column("newly_pending", int, "Pods that are Pending and were not", "Newly Pending"),
-    ),
-    given_by=("gxsim whatif",),
-)
+
+
+class ChangeStepRow(Row, frozen=True):
+    """What each change moved."""
+
+    change: Annotated[str, "The change", "Change"]
+    moved: Annotated[int, "Pods that run on another node than before", "Moved"]
+    new: Annotated[int, "Pods that are created", "Created"]
+    gone: Annotated[int, "Pods that are deleted", "Deleted"]
+    newly_pending: Annotated[int, "Pods that are Pending and were not", "Newly Pending"]
+
+
+STEPS = TableSchema.of(ChangeStepRow, "steps", given_by=("gxsim whatif",))
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -87,7 +90,7 @@ class WhatIf(CommandResult):
     after: Placed
     names: tuple[str, ...]
     figures: Table
-    steps: Table
+    steps: Table[ChangeStepRow]
     usage: UsageCoverage = UsageCoverage()
     difference: Difference
     typical: str = ""
@@ -106,13 +109,13 @@ class WhatIf(CommandResult):
         return review_revisions(*self.revisions, self.suite).with_fixes(partial(self.find_fixes, self))
 
     @property
-    def fixes(self) -> Table:
+    def fixes(self) -> Table[FixRow]:
         """The advice on the findings. The fixes are tried when this table or ``findings`` is first read."""
         beginning = self.beginning.with_notes(note for note in self.review.notes if note.category == UNKNOWN)
         return defer_fixes(lambda: [*list_finding_fixes(self.review.fixes), *list_gap_needs(beginning)])
 
     @cached_property
-    def root_causes(self) -> Table:
+    def root_causes(self) -> Table[RootCauseRow]:
         """The causes of the outages during the changes, and of those in later failures that the changes make worse."""
         return self.tabulate_causes(self)
 
@@ -130,7 +133,7 @@ class WhatIf(CommandResult):
         return [node.name for node in added if pools and find_pool(pools, node) is None]
 
     @cached_property
-    def emptying(self) -> Table:
+    def emptying(self) -> Table[EmptyingRow]:
         """A table of the nodes that could be emptied after the changes, computed on first use."""
         after = self.after
         decisions = self._settled.decisions if self._settled else ()
@@ -169,7 +172,7 @@ class WhatIf(CommandResult):
         return predict_remaining_nodes(self.before) if _has_autoscaled_nodes(state) else state.nodes
 
     @cached_property
-    def races(self) -> Table:
+    def races(self) -> Table[RaceRow]:
         """The outcomes that depend on the order in which pods reach the scheduler. Other tables show the worst."""
         return combine_races([runs.races for runs in self.order_runs])
 
@@ -180,7 +183,7 @@ class WhatIf(CommandResult):
         return [orders.runs for revision in last.since(first) or () for orders in revision.rolled_out.orders]
 
     @property
-    def findings(self) -> Table:
+    def findings(self) -> Table[FindingRow]:
         """The findings on what the changes make worse, worst first."""
         return self.review.findings
 
@@ -195,9 +198,9 @@ class WhatIf(CommandResult):
         first, last = self.revisions
         options = [revision.option for revision in last.since(first) or ()]
         pending = {}
-        for position, step in enumerate(self.steps.rows()):
-            if step["newly_pending"] and options[position] in options[position + 1 :]:
-                pending[step["change"]] = step["newly_pending"]
+        for position, step in enumerate(self.steps.records()):
+            if step.newly_pending and options[position] in options[position + 1 :]:
+                pending[step.change] = step.newly_pending
         return pending
 
     @property
@@ -295,7 +298,7 @@ def _judge_review(review: DiffResult) -> Verdict:
     return max(review.verdict, Verdict.WARNING if is_disruptive else Verdict.OK)
 
 
-def _judge_races(races: Table) -> Verdict:
+def _judge_races(races: Table[RaceRow]) -> Verdict:
     """Return the verdict on *races*. The findings decide how bad it is that a Service goes down in some orders."""
-    others = races.where(lambda race: race["outcome"] != Outcome.GOES_DOWN)
+    others = races.keep(lambda race: race.outcome != Outcome.GOES_DOWN)
     return max(races_verdict(others), min(races_verdict(races), Verdict.WARNING))

@@ -18,9 +18,9 @@ from gxsim.simulation.dependencies.propagation import FAILS, propagate_failure
 def find_change_harms(difference: Difference, after: Placed) -> list[UserHarm]:
     """Return what users notice of the outages in *difference*, worst first. *after* is the changed cluster."""
     downtimes_s: dict[Vertex, float] = {}
-    for outage in (*difference.drain_gaps.rows(), *difference.down_services.rows()):
-        service = service_vertex(outage["service"])
-        if downtime_s := outage["none_s"]:
+    for outage in difference.outages:
+        service = service_vertex(outage.service)
+        if downtime_s := outage.none_s:
             downtimes_s[service] = max(downtime_s, downtimes_s.get(service, 0.0))
     if not downtimes_s:
         return []

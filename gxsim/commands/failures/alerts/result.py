@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import Enum, auto
 
-from gxsim.analysis.base.fix_table import tabulate_fixes
+from gxsim.analysis.base.fix_table import FixRow, tabulate_fixes
 from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.inputs.input_summary import InputSummary
@@ -60,7 +60,7 @@ class Alerting(CommandResult):
     horizon_s: float
     refused_connections: Table[DeniedConnectionRow] | None = None
     lags: Table[LagRow] | None = None
-    fixes: Table = field(default_factory=lambda: tabulate_fixes(()))
+    fixes: Table[FixRow] = field(default_factory=lambda: tabulate_fixes(()))
     verdicts: tuple[ExpectationResult, ...] = ()
     kinds: Mapping[str, str] = field(default_factory=dict, repr=False)
     absent: tuple[AbsentPrometheus, ...] = ()

@@ -10,7 +10,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, Unpack
 
-from gxsim.analysis.base.fix_table import FIXES, Fix, tabulate_fixes
+from gxsim.analysis.base.fix_table import FIXES, Fix, FixRow, tabulate_fixes
 from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.edits.edits import Changes, list_changes
@@ -52,6 +52,12 @@ from gxsim.commands.failures.availability.tables import (
     FIX_FIRST,
     IMPORTANCE,
     RECOVERIES,
+    AvailabilityRow,
+    CutSetRow,
+    FailureRateRow,
+    FixFirstRow,
+    PartImportanceRow,
+    RecoveryTimeRow,
     recovery_rows,
 )
 from gxsim.kube.state.records import ETCD
@@ -70,7 +76,6 @@ from gxsim.util.rng import Streams
 from gxsim.util.sentences import join_sentences
 from gxsim.util.units import human_duration, listed
 
-Row = dict[str, Any]
 EXACT, BOUNDS = "exact", "bounds"
 MAX_CUT_SET_ORDER = 3  # maximum number of parts in a cut set
 MAX_CUT_SETS = 1000  # table rows per subject
@@ -123,12 +128,12 @@ class Availability(CommandResult):
         down without any failure.
     """
 
-    availability: Table
-    cut_sets: Table
-    importance: Table
-    fix_first: Table
-    failure_rates: Table
-    recovery_times: Table
+    availability: Table[AvailabilityRow]
+    cut_sets: Table[CutSetRow]
+    importance: Table[PartImportanceRow]
+    fix_first: Table[FixFirstRow]
+    failure_rates: Table[FailureRateRow]
+    recovery_times: Table[RecoveryTimeRow]
     product: tuple[AvailabilitySubject, ...]
     background: frozenset[str]
     not_in_product: tuple[str, ...]
@@ -144,13 +149,13 @@ class Availability(CommandResult):
     seed: int
     beginning: InputSummary
     case: Case
-    fixes: Table = field(default_factory=lambda: FIXES.table(()))
+    fixes: Table[FixRow] = field(default_factory=lambda: FIXES.build(()))
     down_minutes_without_plan: float | None = None
 
     @property
     def down_minutes(self) -> float | None:
         """The overall yearly downtime. None if everything is down without any failure."""
-        return next((row["down_minutes"] for row in self.availability.rows() if row["kind"] == PRODUCT), None)
+        return next((row.down_minutes for row in self.availability.records() if row.kind == PRODUCT), None)
 
     @property
     def saved_minutes(self) -> float | None:
@@ -164,9 +169,9 @@ class Availability(CommandResult):
         """OUTAGE if something is down already, and AT_RISK if one failure takes down more than background software."""
         if self.failing:
             return Verdict.OUTAGE
-        is_approximate = any(method not in (EXACT, BOUNDS) for method in self.availability.columns["method"])
-        single = (row for row in self.cut_sets.rows() if row["order"] == 1)
-        exposed = {AvailabilitySubject(row["kind"], row["subject"]).key for row in single}
+        is_approximate = any(row.method not in (EXACT, BOUNDS) for row in self.availability.records())
+        single = (row for row in self.cut_sets.records() if row.order == 1)
+        exposed = {AvailabilitySubject(row.kind, row.subject).key for row in single}
         if self.background.issuperset(subject.key for subject in self.product):
             exposed.discard(PRODUCT)
         return derive_verdict(
@@ -179,11 +184,11 @@ class Availability(CommandResult):
         return {f"node {node.name}" for node in self.case.cluster.nodes}
 
     @property
-    def control_plane_cut_set(self) -> Row | None:
+    def control_plane_cut_set(self) -> CutSetRow | None:
         """The single node failure that costs etcd its quorum for longest, if there is one."""
         nodes = self.node_parts
-        for cut_set in self.cut_sets.rows():
-            if cut_set["parts"] in nodes and (cut_set["kind"], cut_set["subject"]) == (SUBJECT_KINDS[GROUP], ETCD):
+        for cut_set in self.cut_sets.records():
+            if cut_set.parts in nodes and (cut_set.kind, cut_set.subject) == (SUBJECT_KINDS[GROUP], ETCD):
                 return cut_set
         return None
 
@@ -193,10 +198,10 @@ class Availability(CommandResult):
 
         For example: ``default failure rates (zone) and assumed failure rates (node)``.
         """
-        used = [rate for rate in self.failure_rates.rows() if rate["parts"]]
+        used = [rate for rate in self.failure_rates.records() if rate.parts]
         groups = []
         for origin, adjective in (("default", "default"), ("chosen", "assumed")):
-            if kinds := [rate["kind"] for rate in used if rate["origin"] == origin]:
+            if kinds := [rate.kind for rate in used if rate.origin == origin]:
                 groups.append(f"{adjective} failure rates ({', '.join(kinds)})")
         return " and ".join(groups)
 
@@ -283,12 +288,12 @@ def availability(
         )
     worst_parts = solved.rank_parts(PRODUCT)[:1]
     result = Availability(
-        availability=AVAILABILITY.table(map(solved.availability_row, solved.keys)),
-        cut_sets=CUT_SETS.table(row for key in solved.keys for row in solved.cut_set_rows(key)),
-        importance=IMPORTANCE.table(row for key in solved.keys for row in solved.importance_rows(key)),
-        fix_first=FIX_FIRST.table(solved.fix_rows()),
-        failure_rates=FAILURE_RATES.table(_rate_rows(structure.system, rates)),
-        recovery_times=RECOVERIES.table(recovery_rows(structure)),
+        availability=AVAILABILITY.build(map(solved.availability_row, solved.keys)),
+        cut_sets=CUT_SETS.build(row for key in solved.keys for row in solved.cut_set_rows(key)),
+        importance=IMPORTANCE.build(row for key in solved.keys for row in solved.importance_rows(key)),
+        fix_first=FIX_FIRST.build(solved.fix_rows()),
+        failure_rates=FAILURE_RATES.build(_rate_rows(structure.system, rates)),
+        recovery_times=RECOVERIES.build(recovery_rows(structure)),
         product=tuple(subject for subject in structure.product if subject not in structure.failing),
         background=structure.background,
         not_in_product=structure.not_in_product,
@@ -321,7 +326,7 @@ def availability(
 def _list_fixes(result: Availability, structure: ClusterFaultTree, worst_parts: Sequence[int]) -> Iterator[Fix]:
     if result.failing:
         yield advise_on_present_outages()
-    if worst_parts and result.fix_first.columns["gain_minutes"][0] >= MIN_SAVING_MINUTES:
+    if worst_parts and result.fix_first.records()[0].gain_minutes >= MIN_SAVING_MINUTES:
         yield from advise_on_part(structure, worst_parts[0], _list_tied_parts(result))
     if result.control_plane_cut_set:
         yield advise_on_control_plane()
@@ -329,8 +334,8 @@ def _list_fixes(result: Availability, structure: ClusterFaultTree, worst_parts: 
 
 def _list_tied_parts(result: Availability) -> list[str]:
     """Return the part that causes the most downtime, and then those that cause about as much."""
-    worst = result.fix_first.columns["part"][0]
-    shares = {row["part"]: row["fussell_vesely"] for row in result.importance.rows() if row["kind"] == PRODUCT}
+    worst = result.fix_first.records()[0].part
+    shares = {row.part: row.fussell_vesely for row in result.importance.records() if row.kind == PRODUCT}
     least = (1 - TIE) * shares.pop(worst, math.inf)
     return [worst, *(part for part, share in shares.items() if share >= least)]
 
@@ -371,7 +376,7 @@ def _list_file_options(paths: Input) -> list[str]:
     return [word for file in files for word in ("-f", str(file))] if isinstance(files, Sequence) else []
 
 
-def _rate_rows(system: FaultTree, rates: Mapping[str, PartRate]) -> Iterator[Row]:
+def _rate_rows(system: FaultTree, rates: Mapping[str, PartRate]) -> Iterator[FailureRateRow]:
     """Yield the rows of the ``failure_rates`` table, one per kind of part."""
     counts = Counter(system.parts[part].kind for part in parts_below(system, system.subjects.values()))
     for kind, rate in rates.items():
@@ -379,15 +384,15 @@ def _rate_rows(system: FaultTree, rates: Mapping[str, PartRate]) -> Iterator[Row
             origin = "default"
         else:
             origin = "chosen" if rate.is_assumed else "stated"
-        yield {
-            "kind": kind,
-            "parts": counts[kind],
-            "mtbf_s": rate.mtbf_s,
-            "shortest_repair_s": rate.repair_s[0],
-            "longest_repair_s": rate.repair_s[1],
-            "origin": origin,
-            "source": rate.source,
-        }
+        yield FailureRateRow(
+            kind=kind,
+            parts=counts[kind],
+            mtbf_s=rate.mtbf_s,
+            shortest_repair_s=rate.repair_s[0],
+            longest_repair_s=rate.repair_s[1],
+            origin=origin,
+            source=rate.source,
+        )
 
 
 def parts_below(system: FaultTree, gates: Iterable[int]) -> set[int]:
@@ -432,7 +437,7 @@ class _SolvedSubjects:
         self.scenario_files = {cut_set.parts: f"cut-set-{rank}.yaml" for rank, cut_set in enumerate(likeliest, 1)}
         self.targets = _lose_targets(structure)
 
-    def availability_row(self, key: str) -> Row:
+    def availability_row(self, key: str) -> AvailabilityRow:
         """Build the row of the ``availability`` table for the subject *key*."""
         sampled, exact, inferred = self.sampled[key], self.exact.get(key), self.unavailability_with_inferred.get(key)
         unavailability, members = self._unavailability(key), self.structure.product if key == PRODUCT else ()
@@ -441,56 +446,61 @@ class _SolvedSubjects:
             method = EXACT
         else:
             method = BOUNDS if bounds else sampled.method
-        return {
-            **self._subject_cells(key),
-            "available_percent": 100 * (1 - unavailability),
-            "down_minutes": unavailability * YEAR_MINUTES,
-            "method": method,
-            "sampled_low_minutes": sampled.low * YEAR_MINUTES,
-            "sampled_high_minutes": sampled.high * YEAR_MINUTES,
-            **{f"year_p{round(100 * share)}_minutes": minutes for share, minutes in sampled.year_minutes.items()},
-            "outages_per_year": exact.outages_per_s * YEAR_S if exact else sampled.outages_per_year,
-            **{f"outage_p{round(100 * share)}_s": length_s for share, length_s in sampled.outage_s.items()},
-            "may_be_down_minutes": None if inferred is None else max(inferred, unavailability) * YEAR_MINUTES,
-            "least_minutes": bounds and bounds[0],
-            "most_minutes": bounds and bounds[1],
-            "chosen_rates": self._assumed_kinds_for_subject(key),
-            "left_out": tuple(member.key for member in members if member in self.structure.failing),
-        }
+        return AvailabilityRow(
+            kind=self.structure.subjects[key].kind,
+            subject=self.structure.subjects[key].name,
+            available_percent=100 * (1 - unavailability),
+            down_minutes=unavailability * YEAR_MINUTES,
+            method=method,
+            sampled_low_minutes=sampled.low * YEAR_MINUTES,
+            sampled_high_minutes=sampled.high * YEAR_MINUTES,
+            year_p50_minutes=sampled.year_minutes[0.5],
+            year_p90_minutes=sampled.year_minutes[0.9],
+            year_p99_minutes=sampled.year_minutes[0.99],
+            outages_per_year=exact.outages_per_s * YEAR_S if exact else sampled.outages_per_year,
+            outage_p50_s=sampled.outage_s[0.5],
+            outage_p90_s=sampled.outage_s[0.9],
+            outage_p99_s=sampled.outage_s[0.99],
+            may_be_down_minutes=None if inferred is None else max(inferred, unavailability) * YEAR_MINUTES,
+            least_minutes=bounds[0] if bounds else None,
+            most_minutes=bounds[1] if bounds else None,
+            chosen_rates=self._assumed_kinds_for_subject(key),
+            left_out=tuple(member.key for member in members if member in self.structure.failing),
+        )
 
-    def cut_set_rows(self, key: str) -> Iterator[Row]:
+    def cut_set_rows(self, key: str) -> Iterator[CutSetRow]:
         """Yield the rows of the ``cut_sets`` table for the subject *key*, most downtime first."""
         solution = self.solutions.get(key)
         if solution is None or not solution.unavailability:
             return
         for cut_set in solution.cut_sets.worst(self.max_cut_sets):
-            yield {
-                **self._subject_cells(key),
-                "parts": join_sentences(
-                    (self.structure.failures[part].title for part in cut_set.parts), PART_SEPARATOR
-                ),
-                "order": len(cut_set.parts),
-                "down_minutes": cut_set.unavailability * YEAR_MINUTES,
-                "share_percent": 100 * cut_set.unavailability / solution.unavailability,
-                "chosen_rates": self._assumed_kinds(cut_set.parts),
-                "scenario": self.scenario_files.get(cut_set.parts, ""),
-                "command": self._lose_command(cut_set.parts),
-            }
+            yield CutSetRow(
+                kind=self.structure.subjects[key].kind,
+                subject=self.structure.subjects[key].name,
+                parts=join_sentences((self.structure.failures[part].title for part in cut_set.parts), PART_SEPARATOR),
+                order=len(cut_set.parts),
+                down_minutes=cut_set.unavailability * YEAR_MINUTES,
+                share_percent=100 * cut_set.unavailability / solution.unavailability,
+                chosen_rates=self._assumed_kinds(cut_set.parts),
+                scenario=self.scenario_files.get(cut_set.parts, ""),
+                command=self._lose_command(cut_set.parts),
+            )
 
-    def importance_rows(self, key: str) -> Iterator[Row]:
+    def importance_rows(self, key: str) -> Iterator[PartImportanceRow]:
         """Yield the rows of the ``importance`` table for the subject *key*, most important part first."""
         assumed_kinds = self._assumed_kinds_for_subject(key)
         for part in self.rank_parts(key):
             importance = self.solutions[key].importance[part]
-            yield {
-                **self._subject_cells(key),
-                "part": self.structure.failures[part].title,
-                "birnbaum": importance.birnbaum,
-                "fussell_vesely": importance.fussell_vesely,
-                "chosen_rates": assumed_kinds,
-            }
+            yield PartImportanceRow(
+                kind=self.structure.subjects[key].kind,
+                subject=self.structure.subjects[key].name,
+                part=self.structure.failures[part].title,
+                birnbaum=importance.birnbaum,
+                fussell_vesely=importance.fussell_vesely,
+                chosen_rates=assumed_kinds,
+            )
 
-    def fix_rows(self) -> Iterator[Row]:
+    def fix_rows(self) -> Iterator[FixFirstRow]:
         """Yield the rows of the ``fix_first`` table: the parts that cause the most overall downtime."""
         stops = defaultdict[tuple[int, ...], list[str]](list)
         for key in (key for key in self.keys if key in self.exact and key != PRODUCT):
@@ -498,15 +508,15 @@ class _SolvedSubjects:
                 stops[parts].append(key)
         for rank, part in enumerate(self.rank_parts(PRODUCT)[:MAX_FIXES], 1):
             importance = self.solutions[PRODUCT].importance[part]
-            yield {
-                "rank": rank,
-                "part": self.structure.failures[part].title,
-                "gain_minutes": importance.gain * YEAR_MINUTES,
-                "faster_gain_minutes": importance.gain_if_faster * YEAR_MINUTES,
-                "stops": listed(stops[part,], 2) if stops[part,] else "",
-                "chosen_rates": self._assumed_kinds_for_subject(PRODUCT),
-                "command": self._lose_command([part]),
-            }
+            yield FixFirstRow(
+                rank=rank,
+                part=self.structure.failures[part].title,
+                gain_minutes=importance.gain * YEAR_MINUTES,
+                faster_gain_minutes=importance.gain_if_faster * YEAR_MINUTES,
+                stops=listed(stops[part,], 2) if stops[part,] else "",
+                chosen_rates=self._assumed_kinds_for_subject(PRODUCT),
+                command=self._lose_command([part]),
+            )
 
     def notes(self) -> Iterator[Note]:
         """Yield notes on assumptions, on Model fields without effect, and on results that the tables lack."""
@@ -550,9 +560,6 @@ class _SolvedSubjects:
     def _unavailability(self, key: str) -> float:
         """Return the unavailability of the subject *key*: exact if available, otherwise sampled."""
         return (self.exact.get(key) or self.sampled[key]).unavailability
-
-    def _subject_cells(self, key: str) -> Row:
-        return {"kind": self.structure.subjects[key].kind, "subject": self.structure.subjects[key].name}
 
     def rank_parts(self, key: str) -> list[int]:
         """Return the indices of the parts that cause downtime of the subject *key*, most downtime first."""

@@ -72,7 +72,7 @@ def find_loss_risks(result: LossAnswer | ImmediateImpact) -> EventRecords:
 def list_lost_voters(result: LossAnswer) -> list[str]:
     """Name the Raft members that lose their log, although their group keeps its quorum."""
     lost_quorums = {outage.name for outage in result.outages if outage.kind is OutageKind.QUORUM}
-    return [name_in(voter["pod"]) for voter in result.lost_voters.rows() if voter["group"] not in lost_quorums]
+    return [name_in(voter.pod) for voter in result.lost_voters.records() if voter.group not in lost_quorums]
 
 
 def find_immediate_fixes(result: ImmediateImpact, _budget: TrialBudget | None) -> list[Fix]:

@@ -11,6 +11,7 @@ from msgspec import structs
 from gxsim.analysis.advice.lazy_fixes import LazyFixes
 from gxsim.analysis.advice.needs import with_needs
 from gxsim.analysis.base.arguments import check_namespace
+from gxsim.analysis.base.fix_table import FixRow
 from gxsim.analysis.base.gate import fails_gate
 from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.verdict import Verdict
@@ -54,7 +55,7 @@ class ImmediateImpact(CommandResult):
     lazy_fixes: LazyFixes = field(default_factory=LazyFixes, repr=False, compare=False)
 
     @property
-    def fixes(self) -> Table:
+    def fixes(self) -> Table[FixRow]:
         """The advice, which cannot be tried without Nodes."""
         return with_needs(self.lazy_fixes.table, self.beginning, self.assessment, lacks_nodes=True)
 

@@ -9,13 +9,21 @@ from gxsim.analysis.advice.lazy_fixes import LazyFixes
 from gxsim.analysis.advice.needs import with_needs
 from gxsim.analysis.advice.pending_fixes import propose_for_failures, root_causes_with_fixes
 from gxsim.analysis.after.final_state import FinalState
+from gxsim.analysis.base.fix_table import FixRow
 from gxsim.analysis.base.gate import fails_gate
 from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.inputs.input_summary import InputSummary
 from gxsim.analysis.outage.effects import StoreLoss
+from gxsim.analysis.outage.failed_jobs import FailedJobRow, FailedPodRow
 from gxsim.analysis.outage.impact import Impact, impacts_table, worst_verdict
-from gxsim.analysis.outage.races import PENDING_AT_END, RACES
+from gxsim.analysis.outage.lost_data import LocalVolumeRow
+from gxsim.analysis.outage.lost_files import EmptyDirRow, HostPathRow
+from gxsim.analysis.outage.missing_pods import MissingPodsRow
+from gxsim.analysis.outage.out_of_memory import OutOfMemoryRow
+from gxsim.analysis.outage.quorum_loss import LostQuorumRow, LostVoterRow
+from gxsim.analysis.outage.races import PENDING_AT_END, RACES, PendingAtEndRow, RaceRow
+from gxsim.analysis.outage.webhook_rejections import WebhookRejectionRow
 from gxsim.analysis.placement.restart_tables import NotRestartableRow
 from gxsim.analysis.remediation.causes import Unavailability
 from gxsim.analysis.remediation.proposal import Proposal
@@ -28,7 +36,7 @@ from gxsim.kube.state.node_pools import PoolActivity
 from gxsim.loader.case import Case
 from gxsim.loader.scenario.targets import DOMAIN, LABELS, POOL, ObjectTarget
 from gxsim.model.base.object_ref import ObjectRef
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Column, Row, Table, TableSchema
 from gxsim.model.k8s.names import is_in_namespace
 from gxsim.model.k8s.node import ZONE_LABELS, zone_of
 from gxsim.model.k8s.node_pool import find_pool
@@ -86,21 +94,22 @@ class ServiceAfterLossRow(ServiceEndpointsRow, frozen=True):
 
 
 SERVICES_AFTER_LOSS = TableSchema.of(ServiceAfterLossRow, SERVICES.name, given_by=("gxsim lose",))
-WORKLOADS_WITHOUT_SERVICE = TableSchema(
-    "workloads_without_service",
-    "Ready pods and downtime of the workloads that no Service selects",
-    (
-        Column("workload", str, "Namespace and name of the workload"),
-        Column("kind", str, "Kind of the workload"),
-        Column("ready_before", int, "Ready pods just before the failure"),
-        Column("fewest_ready", int, "Minimum number of ready pods after the failure"),
-        Column("none_s", float, "Downtime: how long no pod is ready"),
-        Column("none_from_s", float, "Start of the downtime; empty if there is none"),
-        Column("none_to_s", float, "End of the downtime; empty if it is permanent"),
-        WHY,
-    ),
-    given_by=("gxsim lose",),
-)
+
+
+class UnselectedWorkloadRow(Row, frozen=True):
+    """Ready pods and downtime of the workloads that no Service selects."""
+
+    workload: Annotated[str, "Namespace and name of the workload"]
+    kind: Annotated[str, "Kind of the workload"]
+    ready_before: Annotated[int, "Ready pods just before the failure"]
+    fewest_ready: Annotated[int, "Minimum number of ready pods after the failure"]
+    none_s: Annotated[float, "Downtime: how long no pod is ready"]
+    none_from_s: Annotated[float | None, "Start of the downtime; empty if there is none"]
+    none_to_s: Annotated[float | None, "End of the downtime; empty if it is permanent"]
+    why: Annotated[Reason | str, WHY.meaning]
+
+
+WORKLOADS_WITHOUT_SERVICE = TableSchema.of(UnselectedWorkloadRow, "workloads_without_service", given_by=("gxsim lose",))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -264,7 +273,7 @@ class LossAnswer(CommandResult):
     impacts: tuple[Impact, ...] = ()
     outages: tuple[Outage, ...]
     services: Table[ServiceAfterLossRow]
-    workloads: Table
+    workloads: Table[UnselectedWorkloadRow]
     failing_objects: Table[FailingRow]
     callers_of_groups: frozenset[str]
     afterwards: Mapping[str, str]
@@ -272,29 +281,29 @@ class LossAnswer(CommandResult):
     returns: Table[RecoveryOrderRow]
     lags: Table[LagRow]
     degraded: Mapping[str, str]
-    lost_majorities: Table
-    lost_voters: Table
+    lost_majorities: Table[LostQuorumRow]
+    lost_voters: Table[LostVoterRow]
     hanging: tuple[str, ...]
-    failed_jobs: Table
-    failed_pods: Table
+    failed_jobs: Table[FailedJobRow]
+    failed_pods: Table[FailedPodRow]
     jobs: Table[JobOutcomeRow]
     cron_jobs: Table[CronJobRow]
     scalings: Table[ScalingRow]
     hurt_jobs: frozenset[str]
     played_s: float
-    out_of_memory: Table
-    refused_by_webhooks: Table
-    missing_pods: Table
+    out_of_memory: Table[OutOfMemoryRow]
+    refused_by_webhooks: Table[WebhookRejectionRow]
+    missing_pods: Table[MissingPodsRow]
     not_restartable: Table[NotRestartableRow]
     refused_connections: Table[DeniedConnectionRow] | None
     node_losses: Table[NodeLossRow]
     pods: Table[PodFateRow]
-    volumes: Table
+    volumes: Table[LocalVolumeRow]
     disk_losses: tuple[Impact, ...] = ()
     unrestored_volumes: tuple[UnrestoredVolume, ...] = ()
     has_unchecked_disks: bool = False
-    host_paths: Table
-    empty_dirs: Table
+    host_paths: Table[HostPathRow]
+    empty_dirs: Table[EmptyDirRow]
     required_paths: Mapping[str, Sequence[str]]
     unknown_copies: tuple[str, ...]
     cluster_state_lost: bool
@@ -304,8 +313,8 @@ class LossAnswer(CommandResult):
     failing: Mapping[str, tuple[int, int]]
     errors: Mapping[ObjectRef, ErrorSeries] = field(default_factory=dict, repr=False)
     anyway: tuple[str, ...]
-    pending: Table = field(default_factory=lambda: PENDING_AT_END.table(()))
-    races: Table = field(default_factory=lambda: RACES.table(()))
+    pending: Table[PendingAtEndRow] = field(default_factory=lambda: PENDING_AT_END.build(()))
+    races: Table[RaceRow] = field(default_factory=lambda: RACES.build(()))
     contending: tuple[str, ...] = ()
     partly_evicted: bool
     on_new_nodes: frozenset[str]
@@ -330,7 +339,7 @@ class LossAnswer(CommandResult):
     lazy_fixes: LazyFixes = field(default_factory=LazyFixes, repr=False, compare=False)
 
     @property
-    def fixes(self) -> Table:
+    def fixes(self) -> Table[FixRow]:
         """The advice, which is tried on first access."""
         return with_needs(self.lazy_fixes.table, self.beginning, self.assessment, self.impacts)
 
@@ -418,7 +427,7 @@ class LossAnswer(CommandResult):
     def taken_down(self) -> tuple[str, ...]:
         """The Services and workloads that the manifests applied to the snapshot take down before the failure."""
         named = [name for name in (*self.beginning.taken_down, *self.stopped) if self._is_in_scope(name)]
-        unready = [row["workload"] for row in self.workloads.rows() if not row["ready_before"]]
+        unready = [row.workload for row in self.workloads.records() if not row.ready_before]
         return (*named, *(name for name in unready if name in self.case.ran_before))
 
     def _is_in_scope(self, name: str) -> bool:
@@ -461,7 +470,7 @@ class LossAnswer(CommandResult):
     def certainly_missing(self) -> int:
         """The number of ``missing_pods``, except those that may get a node from a pool that is not fully known."""
         uncertain = uncertain_workloads(self.pool_refusals)
-        return sum(row["pods"] for row in self.missing_pods.rows() if row["workload"] not in uncertain)
+        return sum(row.pods for row in self.missing_pods.records() if row.workload not in uncertain)
 
     @property
     def runs_nothing(self) -> bool:
@@ -490,9 +499,9 @@ def _rows_with_downtime(table: Table, excluded: Sequence[str]) -> list[dict[str,
 def extract_failure_metrics(result: LossAnswer) -> RunMetrics:
     """Extract the metrics of one run for the table ``ranges``."""
     metrics = extract_metrics(result.tables) | dict.fromkeys(_damage_flags(result), 1.0)
-    for row in result.refused_by_webhooks.rows():
-        if row["created_s"] is not None:
-            metrics[MetricKey(WORKLOAD, row["workload"], REFUSED_FOR)] = row["created_s"] - row["refused_from_s"]
+    for rejected in result.refused_by_webhooks.records():
+        if rejected.created_s is not None:
+            metrics[MetricKey(WORKLOAD, rejected.workload, REFUSED_FOR)] = rejected.created_s - rejected.refused_from_s
     for recovery in result.returns.records():
         if recovery.after_s is not None and recovery.kind != NODE:
             last_recovery = MetricKey(recovery.kind, ALL, LAST_BACK)
@@ -502,14 +511,14 @@ def extract_failure_metrics(result: LossAnswer) -> RunMetrics:
 
 def _damage_flags(result: LossAnswer) -> Iterator[MetricKey]:
     """Yield a metric for each kind of damage that either occurs in a run or does not, such as an OOM kill."""
-    yield from (flag_metric(GROUP, name, LOST_VOTER) for name in result.lost_voters.columns["group"])
-    yield from (flag_metric(WORKLOAD, name, OUT_OF_MEMORY) for name in result.out_of_memory.columns["workload"])
-    yield from (flag_metric(WORKLOAD, name, REFUSED) for name in result.refused_by_webhooks.columns["workload"])
-    yield from (flag_metric(JOB, name, FAILS_PERMANENTLY) for name in result.failed_jobs.columns["job"])
-    yield from (flag_metric(POD, name, FAILS_PERMANENTLY) for name in result.failed_pods.columns["pod"])
+    yield from (flag_metric(GROUP, row.group, LOST_VOTER) for row in result.lost_voters.records())
+    yield from (flag_metric(WORKLOAD, row.workload, OUT_OF_MEMORY) for row in result.out_of_memory.records())
+    yield from (flag_metric(WORKLOAD, row.workload, REFUSED) for row in result.refused_by_webhooks.records())
+    yield from (flag_metric(JOB, row.job, FAILS_PERMANENTLY) for row in result.failed_jobs.records())
+    yield from (flag_metric(POD, row.pod, FAILS_PERMANENTLY) for row in result.failed_pods.records())
     yield from (flag_metric(WORKLOAD, name, HANGS) for name in result.hanging)
     yield from (flag_metric(SERVICE, name, DEGRADED) for name in result.degraded)
     for table in (result.empty_dirs, result.host_paths):
-        yield from (flag_metric(WORKLOAD, name, DATA_LEFT) for name in table.columns["workload"])
+        yield from (flag_metric(WORKLOAD, row.workload, DATA_LEFT) for row in table.records())
     if result.control_plane_down:
         yield flag_metric(CONTROL_PLANE.kind, CONTROL_PLANE.key, DOWN)

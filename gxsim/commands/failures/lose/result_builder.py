@@ -27,12 +27,15 @@ from gxsim.analysis.outage.find_impacts import outage_impacts
 from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
 from gxsim.analysis.outage.lost_data import LostData
-from gxsim.analysis.outage.lost_files import find_cleared_empty_dirs, lost_files_table
+from gxsim.analysis.outage.lost_files import (
+    empty_dirs_table,
+    find_cleared_empty_dirs,
+    host_paths_table,
+)
 from gxsim.analysis.outage.missing_pods import missing_pods_table
 from gxsim.analysis.outage.out_of_memory import out_of_memory_table
 from gxsim.analysis.outage.outage_reasons import OutageReasons, find_endpoint_losses, find_uncertain_recoveries
 from gxsim.analysis.outage.quorum_loss import (
-    LOST_QUORUMS,
     find_group_clients,
     find_lost_quorums,
     find_lost_voters,
@@ -49,6 +52,7 @@ from gxsim.commands.failures.lose.result import (
     WORKLOADS_WITHOUT_SERVICE,
     LossAnswer,
     ServiceAfterLossRow,
+    UnselectedWorkloadRow,
 )
 from gxsim.kube.datastores.resolution import find_stores
 from gxsim.kube.datastores.store import QUOTA_REACHED
@@ -213,7 +217,7 @@ class ResultBuilder:
             duration_s=self.failure.duration_s,
             services=services,
             workloads=workloads,
-            lost_majorities=LOST_QUORUMS.table(row for row in quorums.rows() if self._is_in_scope(row["workload"])),
+            lost_majorities=quorums.keep(lambda row: self._is_in_scope(row.workload)),
             lost_voters=self.failure.derive(find_lost_voters),
             hanging=tuple(
                 filter(self._is_in_scope, find_workloads_with_hung_volumes(self.failure.start.state, quorums))
@@ -239,12 +243,12 @@ class ResultBuilder:
             disk_losses=self._find_disk_losses(),
             **self._check_replica_disks(),
             volumes=self.data_loss.local_volumes_table(),
-            host_paths=lost_files_table(self.failure, Effect.LEAVES_FILES),
+            host_paths=host_paths_table(self.failure),
             required_paths=self.data_loss.required_paths_by_workload(),
             unknown_copies=self.data_loss.systems_with_unknown_replicas(),
             cluster_state_lost=self.data_loss.is_cluster_state_lost(),
             unknown_volumes=len(self.data_loss.pvcs_without_pv),
-            empty_dirs=lost_files_table(self.failure, Effect.STARTS_EMPTY),
+            empty_dirs=empty_dirs_table(self.failure),
             emptied=len(self.failure.derive(find_cleared_empty_dirs)),
             control_plane_down=self._is_control_plane_down(),
             failing={
@@ -265,7 +269,7 @@ class ResultBuilder:
                 for impact in self._observed
                 if impact.effect is Effect.LOSES_DEPENDENCY and impact.name in service_pods
             },
-            pending=pending_at_end_table(self.timeline).where(lambda row: self._is_in_scope(row["workload"])),
+            pending=pending_at_end_table(self.timeline).keep(lambda row: self._is_in_scope(row.workload)),
             partly_evicted=self.failure.is_partly_evicted(),
             on_new_nodes=self._find_waiting_for_nodes(services, service_pods)
             | self._find_waiting_for_nodes(workloads, workload_pods),
@@ -492,25 +496,25 @@ class ResultBuilder:
 
     def _workloads_table(
         self, workload_series: Sequence[ServiceSeries], workload_pods: Mapping[str, list[int]]
-    ) -> Table:
+    ) -> Table[UnselectedWorkloadRow]:
         """Tabulate the ready pods and downtime of each workload that no Service selects."""
         rows = []
         downtimes = service_table(list(workload_series), self.timeline.horizon_s).records()
         for series, row in zip(workload_series, downtimes, strict=True):
             kind = pod_workload_kind(self.state, workload_pods[series.name][0])
             rows.append(
-                {
-                    "workload": series.name,
-                    "kind": kind,
-                    "ready_before": series.answering_at_start,
-                    "fewest_ready": row.fewest_answering,
-                    "none_s": row.none_s,
-                    "none_from_s": row.none_from_s,
-                    "none_to_s": row.none_to_s,
-                    "why": self._explain(Vertex(kind, *split_key(series.name)), workload_pods[series.name], row),
-                }
+                UnselectedWorkloadRow(
+                    workload=series.name,
+                    kind=kind,
+                    ready_before=series.answering_at_start,
+                    fewest_ready=row.fewest_answering,
+                    none_s=row.none_s,
+                    none_from_s=row.none_from_s,
+                    none_to_s=row.none_to_s,
+                    why=self._explain(Vertex(kind, *split_key(series.name)), workload_pods[series.name], row),
+                )
             )
-        return WORKLOADS_WITHOUT_SERVICE.table(rows)
+        return WORKLOADS_WITHOUT_SERVICE.build(rows)
 
     def _find_disk_losses(self) -> tuple[Impact, ...]:
         losses = DiskContents(self.failure.start.state, self.failure.case.model).lose(self.failure.nodes)

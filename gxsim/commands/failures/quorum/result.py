@@ -3,6 +3,7 @@
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
+from gxsim.analysis.base.fix_table import FixRow
 from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.inputs.input_summary import InputSummary
@@ -33,7 +34,7 @@ class QuorumAnswer(CommandResult):
         return worst_verdict(self.impacts)
 
     @property
-    def fixes(self) -> Table:
+    def fixes(self) -> Table[FixRow]:
         """The advice."""
         return self.tables["fixes"]
 

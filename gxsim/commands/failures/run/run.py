@@ -115,7 +115,7 @@ def _find_scenario_races(result: Result) -> Table:
     """Tabulate the outcomes that depend on scheduling order, if the Scenario is a single, fixed incident."""
     scenario, events = result.case.scenario, result.timeline.fault_events
     if result.start is None or not 0 < len(events) <= MAX_FAULT_EVENTS or has_random_faults(scenario.faults):
-        return RACES.table(())
+        return RACES.build(())
     spec = RunSpec.from_scenario(scenario)
     orders = try_orders(
         result.start,

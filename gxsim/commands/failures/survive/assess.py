@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property, partial
 from itertools import chain
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from msgspec import structs
 
@@ -64,7 +64,6 @@ from gxsim.commands.failures.survive.fixes import find_survival_fixes
 from gxsim.commands.failures.survive.measures import measure_failure
 from gxsim.commands.failures.survive.planning import HORIZON_S, LazyPlan
 from gxsim.commands.failures.survive.result import (
-    EMPTY_ROW,
     FAILING_BEFORE,
     IGNORES_REPAIR,
     NEW_NODES_BY_LOSS,
@@ -72,7 +71,9 @@ from gxsim.commands.failures.survive.result import (
     SELECTS_NO_POD,
     SURVIVAL,
     ZONE_LABELS,
+    FailingBeforeRow,
     Survival,
+    SurvivalRow,
 )
 from gxsim.commands.failures.survive.targets import with_assessment
 from gxsim.errors import Argument, ScenarioError
@@ -383,12 +384,12 @@ def _describe_baseline(sweep: FailureSweep, judge: Judge, owner_label: str) -> S
         assessment=Assessment(judge, (), lucky=find_luck(judge, namespace)),
         down_now=down_now,
         workloads_down_now=find_down_workloads(sweep, everywhere),
-        matrix=SURVIVAL.table(()),
+        matrix=SURVIVAL.build(()),
         asked={},
         possible={},
         beginning=summary,
-        failing_before=FAILING_BEFORE.table(
-            {"service": name, "why": why, "owner": owners.get((SERVICE, name), "")}
+        failing_before=FAILING_BEFORE.build(
+            FailingBeforeRow(service=name, why=why, owner=owners.get((SERVICE, name), ""))
             for name, why in _explain_down_services(state, baseline, summary, down)
         ),
         down_before=dict(_explain_down_quorums(baseline, down)) | reported,
@@ -440,8 +441,8 @@ def _explain_down_services(
     """Yield the name and cause of each Service in *down*, those without endpoints first."""
     graph, causes = baseline.graph, RootCauseFinder(baseline)
     unready = {pod.key: why for pod in state.cluster.pods if not pod.ready and (why := explain_unready(state, pod))}
-    pending = {row["workload"]: find_fit_error(row["why"]) for row in summary.pending.typed_rows()}
-    rejected = set(summary.refused.columns["workload"])
+    pending = {row.workload: find_fit_error(row.why) for row in summary.pending.records()}
+    rejected = {row.workload for row in summary.refused.records()}
     denials = {dependency.source.key: dependency.why for dependency in find_initial_denials(graph) if dependency.fails}
     denied, services = set(find_down_by_policy(graph)), {service.key: service for service in state.cluster.services}
     outages = (outage for outage in down if outage.kind == OutageKind.SERVICE)
@@ -491,7 +492,7 @@ def _with_damages(survival: Survival, sweep: FailureSweep, damages: Sequence[Dam
         asked={kind: simulated[kind] for kind in kinds},
         new_nodes=new_nodes,
         pool_refusals=refusals,
-        matrix=SURVIVAL.table(_build_row(survival, damage, ranks[damage.failure]) for damage in by_rank),
+        matrix=SURVIVAL.build(_build_row(survival, damage, ranks[damage.failure]) for damage in by_rank),
         damages=tuple(damages),
         beginning=add_missing_kind_notes(
             replace(summary, one_run=SingleRun(sweep.start.seed, "lose NODE") if has_outage and simulated else None),
@@ -516,28 +517,29 @@ def _pool_tables_by_loss(damages: Sequence[Damage]) -> list[Table]:
     ]
 
 
-def _build_row(survival: Survival, damage: Damage, rank: int) -> dict[str, Any]:
+def _build_row(survival: Survival, damage: Damage, rank: int) -> SurvivalRow:
     """Build the row of the table ``survival``. A screened failure leaves most cells empty."""
+    row = SurvivalRow(
+        loss=damage.kind,
+        lost=damage.label,
+        services_may_fail=len(damage.may_fail),
+        rank=rank,
+        unsafe=bool(damage.down),
+        failing_services=tuple(outage.name for outage in damage.services),
+        failing_workloads=tuple(outage.name for outage in damage.workloads),
+        owners=survival.owners_of(damage.outages),
+        method=damage.method.value,
+    )
     if damage.method == EvaluationMethod.SIMULATED:
-        metrics = {name: damage.metrics.get(name) for name in EMPTY_ROW} | {"pods_short": damage.pods_short}
-    else:
-        metrics = EMPTY_ROW | {
-            "quorum_lost": ", ".join(outage.name for outage in damage.outages if outage.vertex.kind == GROUP),
-            "services_interrupted": len(damage.services) + len(survival.failing_before),
-        }
-        if damage.is_timed and (longest := max(damage.services, key=lambda outage: outage.observed_s, default=None)):
-            metrics |= {"longest_outage_s": longest.observed_s, "longest_outage_service": longest.name}
-    return metrics | {
-        "loss": damage.kind,
-        "lost": damage.label,
-        "services_may_fail": len(damage.may_fail),
-        "rank": rank,
-        "unsafe": bool(damage.down),
-        "failing_services": tuple(outage.name for outage in damage.services),
-        "failing_workloads": tuple(outage.name for outage in damage.workloads),
-        "owners": survival.owners_of(damage.outages),
-        "method": damage.method.value,
-    }
+        metrics = {name: damage.metrics[name] for name in row.__struct_fields__ if name in damage.metrics}
+        return structs.replace(row, **metrics, pods_short=damage.pods_short)
+    if damage.is_timed and (longest := max(damage.services, key=lambda outage: outage.observed_s, default=None)):
+        row = structs.replace(row, longest_outage_s=longest.observed_s, longest_outage_service=longest.name)
+    return structs.replace(
+        row,
+        quorum_lost=", ".join(outage.name for outage in damage.outages if outage.vertex.kind == GROUP),
+        services_interrupted=len(damage.services) + len(survival.failing_before),
+    )
 
 
 def list_domains(

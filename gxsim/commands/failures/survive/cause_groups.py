@@ -2,31 +2,31 @@
 
 import math
 from collections.abc import Hashable, Iterable
-from typing import Any, NamedTuple
+from typing import Annotated, NamedTuple
 
 from gxsim.analysis.remediation.chooser import Choice, RemedyChooser, list_reason_codes
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.judge import Status
 from gxsim.analysis.targets.root_causes import ROOT_CAUSES, RootCause
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 
-CAUSE_GROUPS = TableSchema(
-    "cause_groups",
-    "The root causes that need a fix or a decision, worst first. Those that share a remedy are one row",
-    (
-        Column("mitigation", str, "The kind of remedy, such as failover, off_disk_backup or dns_health_checks"),
-        Column("objects", tuple, "The objects in which the harm begins, as in root_causes"),
-        Column("mitigations", tuple, "The remedy for each object; they differ only under workload_edit and capacity"),
-        ROOT_CAUSES["harm"],
-        ROOT_CAUSES["failure"],
-        Column("downtime_s", float, "The longest that any of them is affected; inf if permanent; empty if unknown"),
-        ROOT_CAUSES["permanent"],
-        Column("status", str, "violated, undecided or untargeted"),
-        Column("estimated", bool, "Whether the downtime of any of them is estimated, as in root_causes"),
-    ),
-    given_by=("gxsim survive",),
-)
+
+class CauseGroupRow(Row, frozen=True):
+    """The root causes that need a fix or a decision, worst first. Those that share a remedy are one row."""
+
+    mitigation: Annotated[str, "The kind of remedy, such as failover, off_disk_backup or dns_health_checks"]
+    objects: Annotated[tuple, "The objects in which the harm begins, as in root_causes"]
+    mitigations: Annotated[tuple, "The remedy for each object; they differ only under workload_edit and capacity"]
+    harm: Annotated[str, ROOT_CAUSES["harm"].meaning]
+    failure: Annotated[str, ROOT_CAUSES["failure"].meaning]
+    downtime_s: Annotated[float | None, "The longest that any of them is affected; inf if permanent; empty if unknown"]
+    permanent: Annotated[bool, ROOT_CAUSES["permanent"].meaning]
+    status: Annotated[Status, "violated, undecided or untargeted"]
+    estimated: Annotated[bool, "Whether the downtime of any of them is estimated, as in root_causes"]
+
+
+CAUSE_GROUPS = TableSchema.of(CauseGroupRow, "cause_groups", given_by=("gxsim survive",))
 
 
 class CauseGroup(NamedTuple):
@@ -81,21 +81,21 @@ def group_causes(assessment: Assessment) -> list[CauseGroup]:
     return [CauseGroup(*zip(*members, strict=True)) for members in groups.values()]
 
 
-def cause_groups_table(groups: Iterable[CauseGroup]) -> Table:
+def cause_groups_table(groups: Iterable[CauseGroup]) -> Table[CauseGroupRow]:
     """Build the table ``cause_groups``."""
-    return CAUSE_GROUPS.table(map(_build_row, groups))
+    return CAUSE_GROUPS.build(map(_build_row, groups))
 
 
-def _build_row(group: CauseGroup) -> dict[str, Any]:
+def _build_row(group: CauseGroup) -> CauseGroupRow:
     longest_s = max(group.downtimes_s, default=None)
-    return {
-        "mitigation": group.mitigation.label,
-        "objects": tuple(str(cause.object) for cause in group.causes),
-        "mitigations": tuple(kind.label for kind in group.mitigations),
-        "harm": str(group.first.harm),
-        "failure": str(group.first.failure or ""),
-        "downtime_s": longest_s,
-        "permanent": longest_s == math.inf,
-        "status": group.status,
-        "estimated": group.is_estimated,
-    }
+    return CauseGroupRow(
+        mitigation=group.mitigation.label,
+        objects=tuple(str(cause.object) for cause in group.causes),
+        mitigations=tuple(kind.label for kind in group.mitigations),
+        harm=str(group.first.harm),
+        failure=str(group.first.failure or ""),
+        downtime_s=longest_s,
+        permanent=longest_s == math.inf,
+        status=group.status,
+        estimated=group.is_estimated,
+    )

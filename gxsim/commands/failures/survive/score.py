@@ -7,6 +7,7 @@ the cluster, so it suits comparing a cluster with its own past.
 from collections import defaultdict
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from typing import Annotated
 
 from gxsim.analysis.outage.ingress_paths import BlockedIngress, IngressPaths
 from gxsim.analysis.outage.service_impact import FailureRuns, ImpactCache, ServiceImpact
@@ -14,42 +15,43 @@ from gxsim.analysis.outage.standard_failures import COMPONENT_FAILURES, KINDS
 from gxsim.analysis.runs.failures import Failure
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.analysis.runs.work_budget import WorkBudget, estimate_work
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 
 ALL = "all"
 GIVEN_BY = ("gxsim survive",)
-PERCENT = Column("score_percent", float, "Share of the standard failures that a Service survives", "Score")
-AT_WORST = Column("at_worst_percent", float, "The score if every Service that may go down does", "At worst")
-OUTAGES = Column("outages", int, "Pairs of a failure and a Service that it takes down", "Outages")
-SCORE = TableSchema(
-    "score",
-    "The score of all Services, overall and by kind of failure; no rows if there is no score",
-    (
-        Column("failure_kind", str, f"{ALL}, or one of {', '.join(KINDS)}", "Kind of failure"),
-        Column("failures", int, "Number of standard failures of this kind", "Failures"),
-        Column("services", int, "Number of scored Services"),
-        OUTAGES,
-        PERCENT,
-        AT_WORST,
-    ),
-    GIVEN_BY,
-)
-SERVICE_SCORES = TableSchema(
-    "service_scores",
-    "The score of each Service, lowest first",
-    (
-        Column("service", str, "Namespace and name of the Service", "Service"),
-        PERCENT,
-        AT_WORST,
-        Column("outages", int, "Number of standard failures that take it down", "Outages"),
-        Column("fails_anyway", bool, "Whether it is down at times without any failure; if so, it scores 0"),
-        Column(
-            "stopped_by", tuple, "The failures that take it down; empty if it is down without any failure", "Stopped by"
-        ),
-        Column("may_be_stopped_by", tuple, "Further failures that may take it down"),
-    ),
-    GIVEN_BY,
-)
+ScorePercent = Annotated[float, "Share of the standard failures that a Service survives", "Score"]
+AtWorstPercent = Annotated[float, "The score if every Service that may go down does", "At worst"]
+
+
+class ScoreRow(Row, frozen=True):
+    """The score of all Services, overall and by kind of failure; no rows if there is no score."""
+
+    failure_kind: Annotated[str, f"{ALL}, or one of {', '.join(KINDS)}", "Kind of failure"]
+    failures: Annotated[int, "Number of standard failures of this kind", "Failures"]
+    services: Annotated[int, "Number of scored Services"]
+    outages: Annotated[int, "Pairs of a failure and a Service that it takes down", "Outages"]
+    score_percent: ScorePercent
+    at_worst_percent: AtWorstPercent
+
+
+SCORE = TableSchema.of(ScoreRow, "score", given_by=GIVEN_BY)
+
+
+class ServiceScoreRow(Row, frozen=True):
+    """The score of each Service, lowest first."""
+
+    service: Annotated[str, "Namespace and name of the Service", "Service"]
+    score_percent: ScorePercent
+    at_worst_percent: AtWorstPercent
+    outages: Annotated[int, "Number of standard failures that take it down", "Outages"]
+    fails_anyway: Annotated[bool, "Whether it is down at times without any failure; if so, it scores 0"]
+    stopped_by: Annotated[
+        tuple, "The failures that take it down; empty if it is down without any failure", "Stopped by"
+    ]
+    may_be_stopped_by: Annotated[tuple, "Further failures that may take it down"]
+
+
+SERVICE_SCORES = TableSchema.of(ServiceScoreRow, "service_scores", given_by=GIVEN_BY)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -66,8 +68,8 @@ class Score:
         The blocked ingress paths. They do not lower the score, which is about callers inside the cluster.
     """
 
-    total: Table = field(default_factory=lambda: SCORE.table(()))
-    services: Table = field(default_factory=lambda: SERVICE_SCORES.table(()))
+    total: Table[ScoreRow] = field(default_factory=lambda: SCORE.build(()))
+    services: Table[ServiceScoreRow] = field(default_factory=lambda: SERVICE_SCORES.build(()))
     not_judged: tuple[str, ...] = ()
     closed: tuple[BlockedIngress, ...] = ()
     why_none: str = ""
@@ -77,22 +79,22 @@ class Score:
     @property
     def percent(self) -> float | None:
         """The mean score of all Services, or None if there is no score."""
-        return next(iter(self.total.columns[PERCENT.name]), None)
+        return next((row.score_percent for row in self.total.records()), None)
 
     @property
     def outages(self) -> int:
         """The number of pairs of a failure and a Service that is down in it."""
-        return sum(self.services.columns["outages"])
+        return sum(service.outages for service in self.services.records())
 
     @property
     def caused_outages(self) -> int:
         """The number of outages that the failures cause, leaving out Services that are also down in the baseline."""
-        return sum(map(len, self.services.columns["stopped_by"]))
+        return sum(len(service.stopped_by) for service in self.services.records())
 
     @property
     def failures(self) -> int:
         """The number of standard failures that were evaluated."""
-        return sum(self.total.columns["failures"][:1])
+        return next((row.failures for row in self.total.records()), 0)
 
 
 def compute_score(
@@ -150,43 +152,39 @@ def _build_score(runs: FailureRuns, impacts: Sequence[ServiceImpact]) -> Score:
     def count(failures: Sequence[Failure], kind: str) -> int:
         return len(failures) if kind == ALL else sum(failure.kind == kind for failure in failures)
 
-    def score_cells(services: Collection[str], kind: str) -> dict[str, float]:
+    def score(services: Collection[str], kind: str) -> ScoreRow:
         """Compute the outage count and both scores of *services* for one *kind* of failure."""
         failure_count = count(runs.failures, kind)
         outages = sum(count(down_in[name], kind) if name in runs.working else failure_count for name in services)
         pairs, at_risk = failure_count * len(services), sum(count(at_risk_in[name], kind) for name in services)
-        return {
-            OUTAGES.name: outages,
-            PERCENT.name: 100 * (pairs - outages) / pairs,
-            AT_WORST.name: 100 * (pairs - outages - at_risk) / pairs,
-        }
+        return ScoreRow(
+            failure_kind=str(kind),
+            failures=failure_count,
+            services=len(services),
+            outages=outages,
+            score_percent=100 * (pairs - outages) / pairs,
+            at_worst_percent=100 * (pairs - outages - at_risk) / pairs,
+        )
 
-    total = (
-        {
-            "failure_kind": str(kind),
-            "failures": failures,
-            "services": len(runs.services),
-            **score_cells(runs.services, kind),
-        }
-        for kind in (ALL, *KINDS)
-        if (failures := count(runs.failures, kind))
-    )
-    by_service = {name: score_cells([name], ALL) for name in runs.services}
+    total = (score(runs.services, kind) for kind in (ALL, *KINDS) if count(runs.failures, kind))
+    by_service = {name: score([name], ALL) for name in runs.services}
     services = (
-        {
-            "service": name,
-            **by_service[name],
-            "fails_anyway": name not in runs.working,
-            "stopped_by": tuple(failure.title for failure in down_in[name]),
-            "may_be_stopped_by": tuple(failure.title for failure in at_risk_in[name]),
-        }
+        ServiceScoreRow(
+            service=name,
+            score_percent=by_service[name].score_percent,
+            at_worst_percent=by_service[name].at_worst_percent,
+            outages=by_service[name].outages,
+            fails_anyway=name not in runs.working,
+            stopped_by=tuple(failure.title for failure in down_in[name]),
+            may_be_stopped_by=tuple(failure.title for failure in at_risk_in[name]),
+        )
         for name in sorted(
-            by_service, key=lambda name: (by_service[name][PERCENT.name], by_service[name][AT_WORST.name], name)
+            by_service, key=lambda name: (by_service[name].score_percent, by_service[name].at_worst_percent, name)
         )
     )
     return Score(
-        total=SCORE.table(total),
-        services=SERVICE_SCORES.table(services),
+        total=SCORE.build(total),
+        services=SERVICE_SCORES.build(services),
         not_judged=tuple(sorted(runs.excluded_services)),
         cache=runs.build_cache(impacts),
     )

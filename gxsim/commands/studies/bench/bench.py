@@ -156,7 +156,7 @@ class BenchResult(CommandResult):
     measured: Sequence[CaseMeasurement]
     findings: Sequence[MetricComparison] | None
     left_out: Mapping[str, str]
-    exceptions: Table = field(default_factory=lambda: EXCEPTIONS.table(()))
+    exceptions: Table = field(default_factory=lambda: EXCEPTIONS.build(()))
     uncompared: Sequence[str] = ()
 
     @property

@@ -181,7 +181,7 @@ def _count_permanently_down(member: FleetMember) -> int:
     caused = max(
         (sum(outage.is_permanent for outage in damage.outages) for damage in survival.unsafe(ONE_NODE)), default=0
     )
-    return caused + sum(name in survival.already_down for name in survival.failing_before.columns["service"])
+    return caused + sum(row.service in survival.already_down for row in survival.failing_before.records())
 
 
 def _analyse_cluster(
@@ -204,16 +204,18 @@ def _analyse_cluster(
             unsafe_regions=tuple(damage.label for damage in survival.unsafe(REGIONS)),
             failing_services=tuple({outage.name: None for damage in unsafe for outage in damage.services}),
             failing_workloads=tuple({outage.name: None for damage in unsafe for outage in damage.workloads}),
-            failing_before=tuple(survival.failing_before.columns["service"]),
+            failing_before=tuple(row.service for row in survival.failing_before.records()),
             down_before=tuple(survival.down_before),
-            owners=tuple(sorted({*owners, *survival.failing_before.columns["owner"]} - {""})),
+            owners=tuple(sorted({*owners, *(str(row.owner) for row in survival.failing_before.records())} - {""})),
             **_headroom_cells(case),
             **_drain_cells(case, most),
             **_age_cells(case, now_unix_s),
             score_percent=survival.score.percent,
             resilient_percent=survival.resilient_percent,
         )
-    down_count = len({*survival.failing_before.columns["service"], *_worst_failure_outages(case, survival)})
+    down_count = len(
+        {*(row.service for row in survival.failing_before.records()), *_worst_failure_outages(case, survival)}
+    )
     return FleetMember(row, replace(survival, scoring=None), down_count, owner_label_error, survival.score)
 
 

@@ -56,14 +56,14 @@ def yearly_downtime_s(result: Availability, name: str) -> tuple[float, str]:
     A subject that is down without any fault is down all year, and so is the product that includes it. Raises
     LookupError for an unknown or ambiguous name.
     """
-    rows = {AvailabilitySubject(row["kind"], row["subject"]).key: row for row in result.availability.rows()}
+    rows = {AvailabilitySubject(row.kind, row.subject).key: row for row in result.availability.records()}
     key = _resolve_subject(name, [*rows, *result.failing])
-    if key not in rows or rows[key]["left_out"]:
+    if key not in rows or rows[key].left_out:
         return YEAR_S, ""
-    minutes, remarks = rows[key]["down_minutes"], [*result.doubts]
+    minutes, remarks = rows[key].down_minutes, [*result.doubts]
     if key == PRODUCT and result.not_in_product:
         remarks.insert(0, f"overall downtime excludes {listed(result.not_in_product, 3)} (down in the baseline)")
-    if (rows[key]["may_be_down_minutes"] or 0.0) > minutes:
+    if (rows[key].may_be_down_minutes or 0.0) > minutes:
         remarks.append("inferred dependencies may add downtime")
     return 60 * minutes, "; ".join(remarks)
 

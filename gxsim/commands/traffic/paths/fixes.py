@@ -85,9 +85,9 @@ def _reorder_pre_stop_hooks(plan: TrafficPlan) -> Iterator[Fix]:
 
 def _remedy_steps(result: PathsAnswer, failures: Sequence[FailureGroup]) -> Iterator[Fix]:
     steps, failed = defaultdict[tuple[str, str], list[str]](list), sum(group.failed for group in failures)
-    for remedy in result.tables[REMEDIES.name].rows():
-        if remedy["failed"] >= MIN_REMEDY_SHARE * failed and remedy["remedy"] not in ("", SEE_ADVICE):
-            steps[remedy["finding"], remedy["remedy"]].append(remedy["step"])
+    for remedy in REMEDIES.read(result.tables):
+        if remedy.failed >= MIN_REMEDY_SHARE * failed and remedy.remedy not in ("", SEE_ADVICE):
+            steps[remedy.finding, remedy.remedy].append(remedy.step)
     for (finding, action), names in steps.items():
         yield Fix(Label.TO_DO, f"For {listed(names, 2)} ({finding}), {action}.", tuple(names))
 

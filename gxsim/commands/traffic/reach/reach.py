@@ -370,7 +370,7 @@ def _isolation_rows(connections: ConnectionEvaluator, pairs: ReachMatrix, namesp
 def _with_notes(answer: ReachResult, connections: ConnectionEvaluator) -> ReachResult:
     """Add the notes on policies to *answer*, and drop those on pod health, which does not affect connectivity."""
     cluster = connections.parties.state.cluster
-    beginning = replace(answer.beginning, refused=REJECTED_PODS.table(()), unready_services=())
+    beginning = replace(answer.beginning, refused=REJECTED_PODS.build(()), unready_services=())
     notes = [*connections.policies.notes]
     if lacks_policies(cluster, connections.parties.workloads.values()):
         notes.append(
@@ -382,7 +382,7 @@ def _with_notes(answer: ReachResult, connections: ConnectionEvaluator) -> ReachR
         reason = f"not in the input; assumed to have the label k8s-app=kube-dns in kube-system, and UDP {DNS_PORT.port}"
         notes.append(Note(category=ASSUMED, subject="DNS pods", reason=reason))
     if not cluster.nodes:
-        beginning = replace(beginning, pending=PENDING_PODS.table(()), without_nodes=len(beginning.pending))
+        beginning = replace(beginning, pending=PENDING_PODS.build(()), without_nodes=len(beginning.pending))
     return replace(answer, beginning=beginning.with_notes(notes))
 
 

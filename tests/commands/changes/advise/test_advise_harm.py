@@ -52,7 +52,7 @@ def list_savings(items):
     """Return the savings on the nodes of *items* without any fix."""
     case = gxsim.load(write("case.json", items))
     trials = try_cost_changes(SavingsVerifier(case, Suite()), Revision.first(case), (), tries=3).trials
-    return [trial.row["change"] for trial in trials if isinstance(trial, Recommendation)]
+    return [trial.row.change for trial in trials if isinstance(trial, Recommendation)]
 
 
 def daemon_set(cpu, **selector):

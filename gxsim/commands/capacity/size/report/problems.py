@@ -77,10 +77,10 @@ def _list_admission_problems(result: Sizing) -> Iterator[CapacityProblem]:
         yield CapacityProblem(
             (SizeConcern.UNATTACHED,), Verdict.DEGRADED, f"{_name(workloads)}: cannot start", why, lead
         )
-    if rejected := sorted(result.beginning.refused.typed_rows(), key=lambda entry: -entry["missing"]):
-        names, pods = [str(entry["workload"]) for entry in rejected], sum(entry["missing"] for entry in rejected)
+    if rejected := sorted(result.beginning.refused.records(), key=lambda entry: -entry.missing):
+        names, pods = [entry.workload for entry in rejected], sum(entry.missing for entry in rejected)
         title = f"{_name(names)}: {counted(pods, 'pod')} {plural(pods, 'is', 'are')} rejected"
-        cause = describe_rejection(rejected[0]["why"]).rstrip(".")
+        cause = describe_rejection(rejected[0].why).rstrip(".")
         why = f"Admission rejects {plural(len(names), 'it', names[0])}: {cause}."
         lead = f"Admission rejects {counted(pods, 'pod')} of {_name(names)}."
         yield CapacityProblem(tuple(names), Verdict.DEGRADED, title, why, lead)

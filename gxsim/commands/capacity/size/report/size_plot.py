@@ -64,7 +64,7 @@ def _draw_resilience(result: Sizing, levels: Sequence[ResilienceRow], canvas: Ca
     if reachable:
         canvas.title = _describe_dearest(reachable, is_priced=is_priced)
     notes = ["Failures are checked for capacity only."]
-    if rejected := sum(result.beginning.refused.columns["missing"]):
+    if rejected := sum(row.missing for row in result.beginning.refused.records()):
         notes.append(f"Not included: {counted(rejected, 'pod')} that admission rejects.")
     if "none" in result.levels and result.levels["none"].is_enough:
         notes.append(KEEPS_N_MINUS_1)

@@ -241,8 +241,8 @@ def _detail_grids(checked: CheckResult) -> Iterator[Grid]:
 
 def _single_points_grid(checked: CheckResult) -> Grid:
     affected = defaultdict[tuple[str, str], list[str]](list)
-    for point in checked.single_points.rows():
-        affected[point["lost"], point["state"]].append(point["failing"].removeprefix("Service "))
+    for point in checked.single_points.records():
+        affected[point.lost, point.state].append(point.failing.removeprefix("Service "))
     return Grid(
         name=checked.single_points.name,
         title="Single points of failure",
@@ -253,8 +253,8 @@ def _single_points_grid(checked: CheckResult) -> Grid:
 
 def _pod_security_grid(checked: CheckResult) -> Grid:
     workloads = defaultdict[tuple[str, str], list[str]](list)
-    for violation in checked.pod_security.rows():
-        workloads[violation["level"], violation["reason"]].append(violation["workload"])
+    for violation in checked.pod_security.records():
+        workloads[violation.level, violation.reason].append(violation.workload)
     return Grid(
         name=checked.pod_security.name,
         title="Pod Security violations",

@@ -1,6 +1,7 @@
 """Report pods that Pod Security admission rejects, or that violate the baseline standard."""
 
 from collections.abc import Iterator
+from typing import Annotated
 
 from gxsim.analysis.rbac.add_ons import NEEDS_HOST_ACCESS, classify_add_on
 from gxsim.analysis.rbac.pod_security import FailedCheck
@@ -10,27 +11,28 @@ from gxsim.kube.apiserver.pod_security import PodViolation
 from gxsim.kube.apiserver.pod_security_checks import BASELINE
 from gxsim.kube.apiserver.pod_security_enforcement import enforced_standard
 from gxsim.loader.source_locations import ObjectField
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.k8s.snapshot_header import WITH_SECURITY_CONTEXTS
 from gxsim.util.units import listed
 
 RULE = "pod-security"
-VIOLATIONS = TableSchema(
-    "pod_security",
-    "Pod Security Standards checks that each workload fails",
-    (
-        Column("workload", str, "Namespace and name of the workload", "Workload"),
-        Column("kind", str, "Kind of the workload"),
-        Column("level", str, "Lowest level that includes the check: baseline or restricted", "Level"),
-        Column("refused", bool, "Whether the namespace enforces the check, and rejects new pods", "Rejected"),
-        Column("reason", str, "Message of the API server", "Reason"),
-        Column("field", str, "First offending field of the pod, and how to set it", "Field"),
-        Column("file", str, "File of the workload or pod", "File"),
-        Column("line", int, "Line of that field, or of its nearest parent", "Line"),
-        Column("shipped", bool, "Whether the workload ships with Kubernetes or its distribution", "Shipped"),
-    ),
-    given_by=("gxsim check",),
-)
+
+
+class PodSecurityRow(Row, frozen=True):
+    """Pod Security Standards checks that each workload fails."""
+
+    workload: Annotated[str, "Namespace and name of the workload", "Workload"]
+    kind: Annotated[str, "Kind of the workload"]
+    level: Annotated[str, "Lowest level that includes the check: baseline or restricted", "Level"]
+    refused: Annotated[bool, "Whether the namespace enforces the check, and rejects new pods", "Rejected"]
+    reason: Annotated[str, "Message of the API server", "Reason"]
+    field: Annotated[str, "First offending field of the pod, and how to set it", "Field"]
+    file: Annotated[str, "File of the workload or pod", "File"]
+    line: Annotated[int | None, "Line of that field, or of its nearest parent", "Line"]
+    shipped: Annotated[bool, "Whether the workload ships with Kubernetes or its distribution", "Shipped"]
+
+
+VIOLATIONS = TableSchema.of(PodSecurityRow, "pod_security", given_by=("gxsim check",))
 
 
 def pod_security_findings(inspection: Inspection) -> Iterator[Finding]:
@@ -101,16 +103,26 @@ def describe_pod_security_gaps(inspection: Inspection) -> Iterator[str]:
         yield f"Host access is partly unchecked (the anonymised snapshot lacks {lacking})"
 
 
-def violations_table(inspection: Inspection) -> Table:
+def violations_table(inspection: Inspection) -> Table[PodSecurityRow]:
     """Build the table ``pod_security``: rejections first, then the user's workloads, baseline before restricted."""
     failures = [failed for workload_failures in inspection.pod_security_failures for failed in workload_failures]
     failures.sort(
         key=lambda failure: (not failure.is_rejected, failure.group.is_shipped, failure.violation.level != BASELINE)
     )
-    return VIOLATIONS.table(
-        {"workload": failure.group.name, "kind": failure.group.workload[0], "level": failure.violation.level}
-        | {"refused": failure.is_rejected, "reason": failure.violation.reason, "field": str(failure.violation.fixes[0])}
-        | dict(zip(("file", "line"), inspection.locate([failure.place]), strict=True))
-        | {"shipped": failure.group.is_shipped}
-        for failure in failures
-    )
+    rows = []
+    for failure in failures:
+        file, line = inspection.locate([failure.place])
+        rows.append(
+            PodSecurityRow(
+                workload=failure.group.name,
+                kind=failure.group.workload[0],
+                level=failure.violation.level,
+                refused=failure.is_rejected,
+                reason=failure.violation.reason,
+                field=str(failure.violation.fixes[0]),
+                file=file,
+                line=line,
+                shipped=failure.group.is_shipped,
+            )
+        )
+    return VIOLATIONS.build(rows)

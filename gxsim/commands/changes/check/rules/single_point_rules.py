@@ -4,6 +4,7 @@ The evaluator says what the failure of a node or zone takes down. ``SinglePoints
 """
 
 from collections.abc import Iterable, Iterator, Sequence
+from typing import Annotated
 
 from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.outage.damage import Damage
@@ -20,7 +21,7 @@ from gxsim.kube.state.selection import ONLY_WITH_SERVICE
 from gxsim.kube.state.volume_nodes import disk_nodes, pinning_volumes
 from gxsim.loader.source_locations import ObjectField
 from gxsim.model.base.object_ref import ObjectRef
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.spec.suite import Disruption
 from gxsim.simulation.dependencies.denied_dependencies import find_denied_declared
 from gxsim.simulation.dependencies.graph import (
@@ -57,22 +58,20 @@ CLUSTER_WEIGHT = 10.0  # the control plane, a quorum or DNS
 KEY_WEIGHT = 3.0
 ORDINARY_WEIGHT = 1.0
 UNCERTAIN_WEIGHT = 0.5  # anything that only may fail
-SINGLE_POINTS = TableSchema(
-    "single_points",
-    "What each single point of failure takes down; for a node or zone, only what no single pod or node in it does",
-    (
-        Column("object", str, "Object of the finding", "Object"),
-        Column(
-            "lost",
-            str,
-            "Kind and name of the failed pod, volume, node or zone, or of a group that loses a member",
-            "Failure",
-        ),
-        Column("failing", str, "Kind and name of a Service, workload, path, channel or consensus group", "Affected"),
-        Column("state", str, "fails, or may fail if the dependency is only inferred", "State"),
-    ),
-    given_by=("gxsim check",),
-)
+
+
+class SinglePointRow(Row, frozen=True):
+    """What each single point of failure takes down; for a node or zone, only what no single pod or node in it does."""
+
+    object: Annotated[str, "Object of the finding", "Object"]
+    lost: Annotated[
+        str, "Kind and name of the failed pod, volume, node or zone, or of a group that loses a member", "Failure"
+    ]
+    failing: Annotated[str, "Kind and name of a Service, workload, path, channel or consensus group", "Affected"]
+    state: Annotated[str, "fails, or may fail if the dependency is only inferred", "State"]
+
+
+SINGLE_POINTS = TableSchema.of(SinglePointRow, "single_points", given_by=("gxsim check",))
 
 
 def single_point_findings(inspection: Inspection) -> Iterator[Finding]:
@@ -80,16 +79,13 @@ def single_point_findings(inspection: Inspection) -> Iterator[Finding]:
     return (_finding(inspection, point) for point in _reportable_points(inspection))
 
 
-def single_points_table(inspection: Inspection) -> Table:
+def single_points_table(inspection: Inspection) -> Table[SinglePointRow]:
     """Build the table ``single_points``, with one row per failure and affected object."""
     points = inspection.single_points
-    return SINGLE_POINTS.table(
-        {
-            "object": _finding_object(points, point),
-            "lost": point.lost.title,
-            "failing": vertex.title,
-            "state": STATES[state],
-        }
+    return SINGLE_POINTS.build(
+        SinglePointRow(
+            object=_finding_object(points, point), lost=point.lost.title, failing=vertex.title, state=STATES[state]
+        )
         for point in _reportable_points(inspection)
         for state, vertices in ((FAILS, (*point.hit, *point.fails)), (MAY_FAIL, point.may_fail))
         for vertex in _reportable(points, vertices)

@@ -3,6 +3,7 @@
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from functools import partial
 from itertools import islice
 from math import inf
 from typing import Any
@@ -66,6 +67,7 @@ from gxsim.report.sections.node_pools import describe_pool_response, pool_grids
 from gxsim.report.text.formatting import approximate_duration, listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.report.text.name_lists import current_name_lists, use_name_lists
+from gxsim.report.text.table_drawing import draw_table
 from gxsim.util.units import counted
 
 MAX_NAMED = 3
@@ -210,7 +212,7 @@ def _headline(review: DiffResult, namespace: str) -> str:
     if unchecked:
         return _unknown_headline(unchecked)
     gaps = review.unexcused_interruptions
-    if services := gaps.where(lambda gap: gap["for_good"]).columns["service"]:
+    if services := [gap.service for gap in gaps.records() if gap.for_good]:
         return f"The rollout takes down {listed(services, 2)}, as any restart would."
     if unready := _unready_workloads(review):
         return f"The change adds no risk. Pods of {listed(unready, 2)} do not become Ready, as before."
@@ -250,7 +252,7 @@ def _unknown_headline(unchecked: Sequence[str]) -> str:
 
 
 def _unready_workloads(review: DiffResult) -> list[str]:
-    return [str(rollout["workload"].ref) for rollout in review.unready_rollouts.typed_rows()]
+    return [str(rollout.workload.ref) for rollout in review.unready_rollouts.records()]
 
 
 def _count_changes(review: DiffResult) -> str:
@@ -260,7 +262,7 @@ def _count_changes(review: DiffResult) -> str:
     if counts:
         actions = [f"{verb} {counted(counts[action], 'object')}" for action, verb in VERBS.items() if counts[action]]
         sentences.append(f"The change {listed(actions)}.")
-    if held := sum(verdict == HOLDS for verdict in review.expected.columns["verdict"]):
+    if held := sum(row.verdict == HOLDS for row in review.expected.records()):
         sentences.append(f"{counted(held, 'expectation')} {plural(held, 'holds', 'hold')}.")
     return " ".join(sentences)
 
@@ -288,15 +290,15 @@ def _describe_rollout_effects(review: DiffResult) -> Iterator[str]:
     """Yield a sentence each on the Services that go down, the other workloads that stop, and the rollouts that wait."""
     if len(review.down_services):
         gaps = [
-            f"{gap['service']} ({approximate_duration(inf if gap['none_s'] is None else gap['none_s'])})"
-            for gap in review.down_services.rows()
+            f"{gap.service} ({approximate_duration(inf if gap.none_s is None else gap.none_s)})"
+            for gap in review.down_services.records()
         ]
         remark = "as any restart would" if len(review.unexcused_interruptions) else "which the suite allows"
         yield f"The rollout takes down {listed(gaps, 2)}, {remark}."
     if review.stopped:
         yield f"All pods of {listed(review.stopped, 2)} stop before new ones start."
-    for held in islice(review.held_rollouts.typed_rows(), MAX_NAMED):
-        yield f"{held['workload'].ref} keeps old pods ({held['why']})."
+    for held in islice(review.held_rollouts.records(), MAX_NAMED):
+        yield f"{held.workload.ref} keeps old pods ({held.why})."
     if review.unprobed_services and not (len(review.down_services) or review.stopped):
         yield describe_unprobed(review.unprobed_services)
 
@@ -311,8 +313,8 @@ def _concerns_rollout(finding: Finding) -> bool:
 def _side_effects(review: DiffResult) -> str:
     """Say how many connections the change opens and closes, and what it improves."""
     pairs = Counter[str]()
-    for change in review.connection_changes.rows():
-        pairs[change["change"]] += change["pairs"]
+    for change in review.connection_changes.records():
+        pairs[change.change] += change.pairs
     sentences = (
         [f"The change opens {counted(pairs[OPENS], 'connection')} and closes {pairs[CLOSES]:,}."] if pairs else []
     )
@@ -350,7 +352,7 @@ def _list_gaps(review: DiffResult, scoped: DiffResult) -> Iterator[str]:
 
 
 def _describe_expectations(review: DiffResult, verdict: str, template: str) -> Iterator[str]:
-    if texts := [cells["expectation"] for cells in review.expected.rows() if cells["verdict"] == verdict]:
+    if texts := [row.expectation for row in review.expected.records() if row.verdict == verdict]:
         yield template.format(listed(texts, 2))
 
 
@@ -379,7 +381,7 @@ def _detail_grids(review: DiffResult, drift: dict[str, list[str]], *, is_complet
     yield table_grid(review.exceptions, "Exceptions", "object", "rule", "reason", "last_day", "state")
     if review.has_effect:
         if not (is_complete and review.has_assumed_nodes):  # a reviewer learns nothing from made-up nodes
-            yield from moves_grids(review.moves.rows())
+            yield from moves_grids(review.moves)
         yield totals_by_node_grid(review)
     elif review.beginning:
         other_notes = [note for note in review.beginning.notes if note.about != ABOUT_PLACEHOLDERS]
@@ -394,15 +396,13 @@ def _detail_grids(review: DiffResult, drift: dict[str, list[str]], *, is_complet
 
 
 def _connections_grid(review: DiffResult) -> Grid:
-    rows = tuple(
-        row(
-            Cell(change["change"], "warn" if change["change"] == OPENS else ""),
-            change["from"],
-            change["to"],
-            change["ports"] if change["is_certain"] else f"{change['ports']} (possibly)",
-            format_location(change["file"], change["line"]),
-        )
-        for change in review.connection_changes.rows()
+    kept = partial(Heading, keep_if_constant=True)
+    return draw_table(
+        review.connection_changes,
+        "Connections",
+        (kept("Change"), lambda change: Cell(change.change, "warn" if change.change == OPENS else "")),
+        (kept("From"), lambda change: str(change.from_)),
+        (kept("To"), lambda change: str(change.to)),
+        (kept("Ports"), lambda change: change.ports if change.is_certain else f"{change.ports} (possibly)"),
+        (kept("Where"), lambda change: format_location(change.file, change.line)),
     )
-    columns = tuple(Heading(title, keep_if_constant=True) for title in ("Change", "From", "To", "Ports", "Where"))
-    return Grid(name=review.connection_changes.name, title="Connections", columns=columns, rows=rows)

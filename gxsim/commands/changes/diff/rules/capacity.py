@@ -8,6 +8,7 @@ import numpy as np
 
 from gxsim.analysis.capacity.copies.free_capacity import CapacityAfterFailures, SearchOptions, count_capacity
 from gxsim.analysis.capacity.copies.requested_increment import median_pod
+from gxsim.analysis.comparison.placement_diff import SurvivalChangeRow, count_worst_pending
 from gxsim.analysis.fit.displaced_pods import belongs_to_node, pods_on_nodes
 from gxsim.analysis.fit.sampling import choose_node_sets
 from gxsim.analysis.placement.increments import PodIncrement
@@ -22,22 +23,22 @@ from gxsim.model.k8s.cluster import SCALABLE_KINDS
 from gxsim.util.units import counted, human_bytes, human_cpu, listed
 
 
-def nodes_with_more_pending(survival: Table) -> list[str]:
+def nodes_with_more_pending(survival: Table[SurvivalChangeRow]) -> list[str]:
     """List the nodes whose failure leaves more pods Pending than before, according to the table ``survival``."""
-    return [row["node_lost"] for row in survival.rows() if (row["new_pending"] or 0) > (row["old_pending"] or 0)]
+    return [row.node_lost for row in survival.records() if (row.new_pending or 0) > (row.old_pending or 0)]
 
 
-def capacity_findings(change: ReviewedChange, survival: Table) -> Iterator[Finding]:
+def capacity_findings(change: ReviewedChange, survival: Table[SurvivalChangeRow]) -> Iterator[Finding]:
     """Warn if total requests grow, or if a node failure leaves more pods Pending than before."""
     if change.is_restart or change.has_assumed_nodes:
         return
     increases = _request_increases(change)
-    old, new = (max(filter(None, survival.columns[f"{side}_pending"]), default=0) for side in ("old", "new"))
+    old, new = count_worst_pending(survival)
     parts = [f"total requests grow: {listed(increases)}"] if increases else []
     fix = Proposal(Remedy.HIGHER_REQUESTS)
     if new > old + max(0, len(change.new.surplus) - len(change.restarted.surplus)):
         parts.append(f"a node failure leaves {counted(new, 'pod')} Pending (was {old})")
-        worst = next(row["node_lost"] for row in survival.rows() if row["new_pending"] == new)
+        worst = next(row.node_lost for row in survival.records() if row.new_pending == new)
         nodes = [worst, *nodes_with_more_pending(survival)]
         fix = change.new.propose_for_failures(nodes)
     if parts:

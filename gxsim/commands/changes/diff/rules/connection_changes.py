@@ -8,7 +8,7 @@ import numpy as np
 from gxsim.analysis.connectivity.open_ports import uniform_blocks
 from gxsim.analysis.connectivity.peers import OUTSIDE, ConnectionPeer, PeerAbbreviator, external_host
 from gxsim.analysis.outage.cluster_network import ClusterNetwork
-from gxsim.commands.changes.diff.rules.connection_table import CLOSES, CONNECTION_CHANGES, OPENS
+from gxsim.commands.changes.diff.rules.connection_table import CLOSES, CONNECTION_CHANGES, OPENS, ConnectionChangeRow
 from gxsim.commands.changes.diff.rules.network_change import EditLocation, NetworkChange
 from gxsim.commands.changes.review.findings import qualified_name
 from gxsim.kube.netpol.connections import OpenPorts, PortSet
@@ -96,23 +96,23 @@ def format_ports(ports: PortSet) -> str:
     return "all ports" if ports == ALL_PORTS else min(str(ports), f"all but {ALL_PORTS - ports}", key=len)
 
 
-def changes_table(sides: NetworkChange, blocks: Sequence[ConnectionChange]) -> Table:
+def changes_table(sides: NetworkChange, blocks: Sequence[ConnectionChange]) -> Table[ConnectionChangeRow]:
     """Build the table ``connection_changes``."""
     names = PeerAbbreviator(list(sides.new.parties.workloads.values()))
 
-    def rows(blocks: Iterable[ConnectionChange]) -> Iterator[dict[str, object]]:
+    def rows(blocks: Iterable[ConnectionChange]) -> Iterator[ConnectionChangeRow]:
         for number, block in enumerate(blocks):
             key, file, line = block.cause(sides) if number < MAX_CAUSES else EditLocation()
-            yield {
-                "change": OPENS if block.opens else CLOSES,
-                "from": Joined(tuple(names.abbreviate(block.sources))),
-                "to": Joined(tuple(names.abbreviate(block.targets))),
-                "ports": format_ports(block.ports),
-                "is_certain": block.is_certain,
-                "pairs": len(block.sources) * len(block.targets),
-                "cause": f"{key[0]} {qualified_name(key)}" if key else "",
-                "file": file,
-                "line": line,
-            }
+            yield ConnectionChangeRow(
+                change=OPENS if block.opens else CLOSES,
+                from_=Joined(tuple(names.abbreviate(block.sources))),
+                to=Joined(tuple(names.abbreviate(block.targets))),
+                ports=format_ports(block.ports),
+                is_certain=block.is_certain,
+                pairs=len(block.sources) * len(block.targets),
+                cause=f"{key[0]} {qualified_name(key)}" if key else "",
+                file=file,
+                line=line,
+            )
 
-    return CONNECTION_CHANGES.table(rows(blocks))
+    return CONNECTION_CHANGES.build(rows(blocks))

@@ -1,12 +1,12 @@
 """Report the nodes that Karpenter replaces because a NodePool or its node class changes."""
 
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
-from typing import Any
 
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.drain.node_removal import find_severe_loss, list_drifted_nodes
+from gxsim.analysis.edits.rollouts import DriftedNodeRow
 from gxsim.commands.changes.review.base.change import ReviewedChange
 from gxsim.commands.changes.review.base.edits import at_path
 from gxsim.commands.changes.review.findings import ERROR, NODE_DRIFT, WARNING, Finding
@@ -15,7 +15,6 @@ from gxsim.loader.node_pools.karpenter import KINDS
 from gxsim.model.k8s.node_pool import NodePool
 from gxsim.util.units import counted, listed
 
-Row = Mapping[str, Any]
 NODE_CLASSES = [kind for kind in KINDS if kind.endswith("NodeClass")]
 ADD_SNAPSHOT = "Add a snapshot to see which Services go down while the nodes are drained"
 TEMPLATE_ANNOTATIONS = ("spec", "template", "metadata", "annotations")
@@ -23,9 +22,9 @@ TEMPLATE_ANNOTATIONS = ("spec", "template", "metadata", "annotations")
 
 def node_drift_findings(change: ReviewedChange) -> Iterator[Finding]:
     """Report the drifted nodes of each pool, and the pools whose drift cannot be simulated."""
-    by_pool = defaultdict[str, list[Row]](list)
+    by_pool = defaultdict[str, list[DriftedNodeRow]](list)
     for row in list_drifted_nodes(change.rollout):
-        by_pool[row["pool"]].append(row)
+        by_pool[row.pool].append(row)
     for name, rows in by_pool.items():
         yield from _simulated_findings(change, name, rows)
     old_pools = {pool.name: pool for pool in change.sides.old.cluster.node_pools}
@@ -52,26 +51,26 @@ def _finding(pool: str, nodes: str, text: str, *, detail: str = "", fix: str = "
     )
 
 
-def _simulated_findings(change: ReviewedChange, pool: str, rows: Sequence[Row]) -> Iterator[Finding]:
+def _simulated_findings(change: ReviewedChange, pool: str, rows: Sequence[DriftedNodeRow]) -> Iterator[Finding]:
     """Report the nodes of *pool* that are replaced, those that stay, and the data that is lost."""
-    if replaced := [row["node"] for row in rows if row["replaced"]]:
-        fields = listed([*dict.fromkeys(row["fields"] for row in rows)], 2)
+    if replaced := [row.node for row in rows if row.replaced]:
+        fields = listed([*dict.fromkeys(row.fields for row in rows)], 2)
         verb = "deletes" if fields == DELETED else "replaces"
         yield _finding(pool, str(len(replaced)), f"Karpenter {verb} {listed(replaced, 3)}", detail=fields)
-    if staying := [row for row in rows if not row["replaced"]]:
-        first = next((row for row in staying if row["replaced"] is None), staying[0])
-        names = listed([row["node"] for row in staying if row["causes"] == first["causes"]], 2)
-        others = sum(row["causes"] != first["causes"] for row in staying)
-        detail = f"{first['why']}: {first['workloads']}" if first["workloads"] else first["why"]
+    if staying := [row for row in rows if not row.replaced]:
+        first = next((row for row in staying if row.replaced is None), staying[0])
+        names = listed([row.node for row in staying if row.causes == first.causes], 2)
+        others = sum(row.causes != first.causes for row in staying)
+        detail = f"{first.why}: {first.workloads}" if first.workloads else first.why
         detail += f"; {counted(others, 'more node')} for other reasons" if others else ""
-        verb = "may replace" if first["replaced"] is None else "cannot replace"
-        fix = f"Resolve what keeps {names} on the old NodePool settings: {first['why']}"
+        verb = "may replace" if first.replaced is None else "cannot replace"
+        fix = f"Resolve what keeps {names} on the old NodePool settings: {first.why}"
         finding = _finding(pool, "blocked", f"Karpenter {verb} the drifted {names}", detail=detail, fix=fix)
-        yield _as_unknown(finding) if first["replaced"] is None else finding
-    if losing := [row for row in rows if row["loses"]]:
-        nodes = [row["node"] for row in losing]
+        yield _as_unknown(finding) if first.replaced is None else finding
+    if losing := [row for row in rows if row.loses]:
+        nodes = [row.node for row in losing]
         text = f"local data or work on {listed(nodes, 2)} is lost"
-        finding = _finding(pool, "harms", text, detail=losing[0]["loses"], fix="Move the data or finish the work first")
+        finding = _finding(pool, "harms", text, detail=losing[0].loses, fix="Move the data or finish the work first")
         old_nodes = [node for node in nodes if node in change.old.state.node_index]
         yield finding.with_severe_harm(find_severe_loss(change.old.state, old_nodes))
 

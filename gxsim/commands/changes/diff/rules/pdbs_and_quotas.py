@@ -59,7 +59,7 @@ def pdb_and_quota_findings(change: ReviewedChange) -> Iterator[Finding]:
             > _admission_effect(change.old, admission(change.old.state), pair.old_key, whole_surge=check_full_surge)[0]
         ):
             yield _quota_finding(pair, effect, denial, edited_limits)
-    unready = {row["workload"].key for row in change.rollout.unready}  # reported by the rollout rule
+    unready = {row.workload.key for row in change.rollout.unready}  # reported by the rollout rule
     for pair in new_workloads(change):
         if pair.key[0] == "Deployment" and pair.key not in unready and _has_limits(change.new, pair.key[1]):
             effect, denial = _admission_effect(change.new, admission(change.new.state), pair.key, whole_surge=False)

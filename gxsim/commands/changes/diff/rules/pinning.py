@@ -31,8 +31,8 @@ def pinning_findings(change: ReviewedChange) -> Iterator[Finding]:
     """Report workloads newly restricted to one zone, one node or none, and DaemonSets that leave nodes."""
     old, new = NodeFilter(change.old), NodeFilter(change.new)
     affects_all = any(kind in (*NODE_KINDS, *VOLUME_KINDS) for kind, *_ in change.edits)
-    unready = {row["workload"].key for row in change.rollout.unready}
-    unready -= {row["workload"].key for row in change.restart.unready}
+    unready = {row.workload.key for row in change.rollout.unready}
+    unready -= {row.workload.key for row in change.restart.unready}
     unrestartable = _find_newly_unrestartable(change)
     for pair in (pair for pair in existing_workloads(change) if affects_all or pair.key in change.edits):
         if pair.key[0] == "DaemonSet":

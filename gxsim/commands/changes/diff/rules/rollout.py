@@ -1,10 +1,9 @@
 """Report what goes wrong while a change rolls out, beyond what a plain restart of the same pods would cause."""
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from itertools import groupby
 from math import inf
-from typing import Any
 
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.drain.blockers import HOST_PATH, LOCAL_DATA, OUT_OF_MEMORY
@@ -15,7 +14,7 @@ from gxsim.analysis.edits.rollout_result import RolloutInterruption, RolloutResu
 from gxsim.analysis.gaps.gap_notes import is_scheduler_known
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.impact import Impact, ImpactClass, object_ref
-from gxsim.analysis.outage.races import Outcome, combine_races
+from gxsim.analysis.outage.races import Outcome, RaceRow, combine_races
 from gxsim.analysis.remediation.causes import Preempted, RolloutDowntime
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.remedy import Remedy
@@ -37,6 +36,7 @@ from gxsim.kube.kubelet.node_local_data import can_restore_data, data_directorie
 from gxsim.kube.state import pod_top_owners, pod_workload_key
 from gxsim.kube.state.selection import service_pod_mask, workloads_without_service
 from gxsim.model.base.object_ref import ObjectRef
+from gxsim.model.k8s.names import split_key
 from gxsim.model.spec.suite import DATA_LOSS, Disruption
 from gxsim.simulation.dependencies.build import get_graph
 from gxsim.simulation.dependencies.graph import (
@@ -227,7 +227,7 @@ def propose_for_downtime(change: ReviewedChange, outage: RolloutInterruption) ->
 def list_stopped_workloads(change: ReviewedChange) -> list[Key]:
     """List the workloads of which the rollout stops all pods at once, except those behind a Service that goes down."""
     excluded = {key for outage in change.rollout.interrupted for key in _workloads_behind(change, outage.name)}
-    excluded |= {row["workload"].key for row in change.rollout.held}
+    excluded |= {row.workload.key for row in change.rollout.held}
     stopped = []
     for key in change.replaced:
         if key not in excluded and change.old.pods.get(key):
@@ -266,9 +266,9 @@ def _outage_race_findings(change: ReviewedChange) -> Iterator[Finding]:
     in_restart = _find_outage_races(change.restart, Outcome.GOES_DOWN) if races and not change.is_restart else races
     endless = _find_outage_races(change.rollout, Outcome.STAYS_DOWN)
     for name, race in (races | endless).items():
-        if race["value"]:
+        if race.value:
             continue
-        share, preemptor = f"{race['runs_affected']} of {race['runs']}", race["preempted_by"] or None
+        share, preemptor = f"{race.runs_affected} of {race.runs}", race.preempted_by or None
         harm = "can go down permanently" if name in endless else "may go down during the rollout"
         finding = Finding(
             object=name,
@@ -295,8 +295,7 @@ def _pending_victim_findings(change: ReviewedChange) -> Iterator[Finding]:
     The workload lacks these pods until someone adds capacity. That is an error only if it has no others.
     """
     races = {
-        (race["kind"], *race["object"].split("/")): race
-        for race in find_preemption_races(change.rollout, Outcome.PENDING)
+        (race.kind, *split_key(race.object)): race for race in find_preemption_races(change.rollout, Outcome.PENDING)
     }
     victims = {victim.key for victim, _ in change.rollout.preemptors}
     if not change.changes_nodes:  # nothing but preemption displaces the pods of a bystander
@@ -305,13 +304,13 @@ def _pending_victim_findings(change: ReviewedChange) -> Iterator[Finding]:
     for key in bystanders:
         before, in_restart, after = (_count_pending(side, key) for side in (change.old, change.restarted, change.new))
         race = races.get(key)
-        most = race["max"] if race else after
+        most = race.max if race else after
         if most <= before or after > max(before, in_restart):  # the latter is an error of the rule not-ready
             continue
         name, preemptor = qualified_name(key), change.rollout.find_preemptor([key])
         remark = ", as after any restart" if in_restart > before else ""
-        if race and not race["min"]:
-            remark = f" ({race['runs_affected']} of {race['runs']} orders)"
+        if race and not race.min:
+            remark = f" ({race.runs_affected} of {race.runs} orders)"
         verb, pods = "can leave" if race else "leaves", counted(most - before, "pod")
         summary = f"the rollout {verb} {pods} of {name} Pending{remark}"
         stays_down = most >= len(change.new.pods[key]) + after
@@ -329,16 +328,16 @@ def _count_pending(side: ClusterView, key: Key) -> int:
     return owners.tolist().count(side.owner_rows.get(key))
 
 
-def find_preemption_races(rollout: RolloutResult, outcome: Outcome) -> list[Mapping[str, Any]]:
+def find_preemption_races(rollout: RolloutResult, outcome: Outcome) -> list[RaceRow]:
     """Return the rows of the table ``races`` on *outcome*. Other orders are tried only if new pods may preempt."""
     races = combine_races([orders.runs.races for orders in rollout.orders if orders.can_preempt])
-    return [race for race in races.typed_rows() if race["outcome"] == outcome]
+    return [race for race in races.records() if race.outcome == outcome]
 
 
-def _find_outage_races(rollout: RolloutResult, outcome: Outcome) -> dict[str, Mapping[str, Any]]:
+def _find_outage_races(rollout: RolloutResult, outcome: Outcome) -> dict[str, RaceRow]:
     """Map each Service that has *outcome* in only some scheduling orders to its row of the table ``races``."""
     races = find_preemption_races(rollout, outcome)
-    return {race["object"]: race for race in races if race["kind"] == SERVICE}
+    return {race.object: race for race in races if race.kind == SERVICE}
 
 
 def _workloads_behind(change: ReviewedChange, name: str) -> tuple[Key, ...]:
@@ -362,17 +361,17 @@ def _describe_outage(outage: RolloutInterruption) -> str:
 
 def _preempted_and_held_findings(change: ReviewedChange) -> Iterator[Finding]:
     """Warn of preempted pods, and of rollouts that do not reach all pods."""
-    baseline = {row["workload"]: row["pods"] for row in change.restart.preempted}
-    for row in (row for row in change.rollout.preempted if row["pods"] > baseline.get(row["workload"], 0)):
-        key = row["workload"].key
+    baseline = {row.workload: row.pods for row in change.restart.preempted}
+    for row in (row for row in change.rollout.preempted if row.pods > baseline.get(row.workload, 0)):
+        key = row.workload.key
         cause = Preempted(qualified_name(key), change.rollout.find_preemptor([key]))
-        text = f"{counted(row['pods'], 'pod')} preempted by {cause.by}"
-        states = str(baseline.get(row["workload"], 0)), str(row["pods"])
+        text = f"{counted(row.pods, 'pod')} preempted by {cause.by}"
+        states = str(baseline.get(row.workload, 0)), str(row.pods)
         finding = _finding(key, "preempted", WARNING, states, text, f"{cause.name}: {text}")
         yield replace(finding, fix=change.unblocker.propose_for_preemption(cause))
-    held = {row["workload"] for row in change.restart.held}
-    for row in (row for row in change.rollout.held if row["workload"] not in held):
-        key, text = row["workload"].key, f"not all pods get the new template ({row['why']})"
+    held = {row.workload for row in change.restart.held}
+    for rollout in (row for row in change.rollout.held if row.workload not in held):
+        key, text = rollout.workload.key, f"not all pods get the new template ({rollout.why})"
         yield _finding(key, "held", WARNING, ("", "held"), text, f"{qualified_name(key)} does not roll out to all pods")
 
 
@@ -382,7 +381,7 @@ def _edited(change: ReviewedChange) -> Iterator[WorkloadChange]:
 
 def _paused_findings(change: ReviewedChange) -> Iterator[Finding]:
     """Warn of workloads that the change pauses or suspends."""
-    held = {row["workload"].key for row in change.rollout.held}
+    held = {row.workload.key for row in change.rollout.held}
     for pair in _edited(change):
         old, new = pair.old.workload, pair.new.workload
         if new.paused and not old.paused and pair.key not in held:
@@ -416,7 +415,7 @@ def _node_removal_findings(change: ReviewedChange) -> Iterator[Finding]:
         key, verdict = ("Node", "", name), verdicts[worst]
         count = sum(verdicts[obstacle] == verdict for obstacle in others)
         more = f" (and {count} more)" if count else ""
-        text, summary = describe_drain_side_effect(worst._asdict()) + more, f"draining {name} disrupts {worst.pod}"
+        text, summary = describe_drain_side_effect(worst) + more, f"draining {name} disrupts {worst.pod}"
         emptied = [obstacle for obstacle in (worst, *others) if obstacle.cause in (LOCAL_DATA, HOST_PATH)]
         if worst.blocks:
             text = f"the drain is blocked by {worst.pod}{more}: {brief_text(worst.why)}"
@@ -438,7 +437,7 @@ def _node_removal_findings(change: ReviewedChange) -> Iterator[Finding]:
             names = (find_obstacle_impact(change.old.state, obstacle).name for obstacle in errors)
             finding = replace(finding, group_objects=tuple(dict.fromkeys(names)))
         yield replace(finding, severity=ERROR, effect=verdict) if verdict.is_error else finding
-    old, drifted = change.old.state, {row["node"] for drift in change.rollout.drifts for row in drift.nodes}
+    old, drifted = change.old.state, {row.node for drift in change.rollout.drifts for row in drift.nodes}
     for row, node in enumerate(old.nodes):
         if node.name not in change.new.state.node_index and node.name not in drifted:
             pods = counted(int((old.pod_active & (old.pod_node == row)).sum()), "pod")

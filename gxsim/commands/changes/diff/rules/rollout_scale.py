@@ -52,4 +52,4 @@ def stalled_before(change: ReviewedChange, key: Key) -> bool:
         template = change.old.workloads[key].workload.template
         restarted = replace(template, annotations={**template.annotations, RESTARTED_AT: "now"})
         restart = roll_out_templates(change.old.placed, {key: restarted})
-    return any(row["stuck"] and row["workload"].key == key for row in restart.unready)
+    return any(row.stuck and row.workload.key == key for row in restart.unready)

@@ -21,7 +21,7 @@ def surge_findings(change: ReviewedChange) -> Iterator[Finding]:
     if change.is_restart:
         return
     old, new, restarted = SurgeCheck(change.old), SurgeCheck(change.new), SurgeCheck(change.restarted)
-    unready = {row["workload"].key for row in change.rollout.unready}  # reported by the rollout rule
+    unready = {row.workload.key for row in change.rollout.unready}  # reported by the rollout rule
     candidates = (key for key in change.new.workloads if new.needs_surge(key) and _may_be_stuck(change, old, new, key))
     stuck = [key for key in candidates if key not in unready and new.is_stuck(key)]
     stuck = [key for key in stuck if not (old.is_stuck(key) or restarted.is_stuck(key))]

@@ -1,11 +1,11 @@
 """Report rollouts that stall, and pods that do not become Ready after a change."""
 
 from collections import Counter
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from dataclasses import replace
-from typing import Any
 
 from gxsim.analysis.base.verdict import Verdict
+from gxsim.analysis.edits.rollouts import UnreadyRolloutRow
 from gxsim.analysis.placement.admission_denials import describe_required_resources
 from gxsim.analysis.remediation.causes import ExceedsMemory, Preempted, Unschedulable, is_quota_full
 from gxsim.analysis.remediation.proposal import Proposal
@@ -37,24 +37,22 @@ from gxsim.util.units import counted
 
 STALLS = "the rollout stalls"
 
-UnreadyRow = Mapping[str, Any]  # a row of ``RolloutResult.unready``
-
 
 def unready_findings(change: ReviewedChange) -> Iterator[Finding]:
     """Report each workload that stalls or gets more unready pods. Only a possible stall is a warning."""
-    baseline = {row["workload"].key: row for row in change.restart.unready}
+    baseline = {row.workload.key: row for row in change.restart.unready}
     state = change.old.state
     pending = (state.pod_active & (state.pod_node == PENDING)).nonzero()[0].tolist()
     pending_before = Counter(pod_workload_key(state, pod) for pod in pending)
     for row in change.rollout.unready:
-        key = row["workload"].key
+        key = row.workload.key
         old, waiting = baseline.get(key), pending_before[qualified_name(key)]
-        if row["stuck"] and _is_old_stall(change, row, old):
+        if row.stuck and _is_old_stall(change, row, old):
             if key not in change.workloads_without_pods:  # those have their own rule
-                yield _old_stall_finding(change, key, row["why"])
-        elif row["stuck"]:
+                yield _old_stall_finding(change, key, row.why)
+        elif row.stuck:
             yield _new_unready_finding(change, row, old, 0)
-        elif not (old and row["unready"] <= old["unready"]) and not 0 < row["unready"] <= waiting:
+        elif not (old and row.unready <= old.unready) and not 0 < row.unready <= waiting:
             yield _new_unready_finding(change, row, old, waiting)
     yield from _volume_stall_findings(change)
 
@@ -106,31 +104,31 @@ def _unready_fix(change: ReviewedChange, key: Key, why: Reason | str) -> Proposa
 
 def propose_for_quota(change: ReviewedChange, key: Key) -> Proposal | None:
     """Return the fix for a full quota that rejects new pods of the workload *key*, or None if none does."""
-    is_rejected = any(row["workload"].key == key and is_quota_full(row["why"]) for row in change.rollout.unready)
+    is_rejected = any(row.workload.key == key and is_quota_full(row.why) for row in change.rollout.unready)
     return change.unblocker.propose_for_rejected() if is_rejected else None
 
 
-def _is_old_stall(change: ReviewedChange, row: UnreadyRow, old: UnreadyRow | None) -> bool:
+def _is_old_stall(change: ReviewedChange, row: UnreadyRolloutRow, old: UnreadyRolloutRow | None) -> bool:
     """Return True if the old version stalls for the same reason as *row*. *old* is its row in a plain restart."""
-    key = row["workload"].key
+    key = row.workload.key
     if key not in change.old.workloads or key not in change.new.workloads:
         return False
     before, after = change.old.workloads[key], change.new.workloads[key]
-    if after.replicas > before.replicas and row["unready"] > (old["unready"] if old else 0):
+    if after.replicas > before.replicas and row.unready > (old.unready if old else 0):
         return False
     running, running_after_restart = len(change.new.pods[key]), len(change.restarted.pods.get(key, ()))
     if after.replicas >= before.replicas and running < min(before.replicas, running_after_restart):
         return False
-    if is_multi_attach(row["why"]) and stalls_on_volume(change.old, key):
+    if is_multi_attach(row.why) and stalls_on_volume(change.old, key):
         return True
     if old is None or before.template.why_never_ready != after.template.why_never_ready:
         return False
     if _fits_a_node(change.old, key) and not _fits_a_node(change.new, key):
         return False
-    old_error, error = _fit_error(old["why"]), _fit_error(row["why"])
+    old_error, error = _fit_error(old.why), _fit_error(row.why)
     if old_error and error:
         return error.constraints <= old_error.constraints | CAPACITY_CONSTRAINTS
-    old_code, code = (why.code if isinstance(why, Reason) else None for why in (old["why"], row["why"]))
+    old_code, code = (why.code if isinstance(why, Reason) else None for why in (old.why, row.why))
     return old_code is code
 
 
@@ -176,21 +174,21 @@ def _nodes_with_images(side: ClusterView, key: Key) -> set[str]:
 
 
 def _new_unready_finding(
-    change: ReviewedChange, row: UnreadyRow, old: UnreadyRow | None, pending_before: int
+    change: ReviewedChange, row: UnreadyRolloutRow, old: UnreadyRolloutRow | None, pending_before: int
 ) -> Finding:
     """Build the error on the pods in *row*. *old* is the workload's row in a plain restart."""
-    key, count, why = row["workload"].key, row["unready"], row["why"]
+    key, count, why = row.workload.key, row.unready, row.why
     name = qualified_name(key)
     pods = "the change has no effect" if blames_stopped_component(why) else "new pods are rejected"
     if count:
         noun = "new pod" if change.rollout.rolled_out and not pending_before else "pod"
         pods = f"{counted(count, noun)} {'does' if count == 1 else 'do'} not become Ready"
     text, summary, problem = pods, f"{name}: {pods}", pods
-    if row["stuck"]:
+    if row.stuck:
         text, summary, problem = f"{STALLS}: {pods}", f"the rollout of {name} stalls", STALLS
     if pending_before:
         text += f" (was {pending_before})"
-    states = str(old["unready"] if old else pending_before), str(count or "refused")
+    states = str(old.unready if old else pending_before), str(count or "refused")
     finding = replace(_finding(change, key, ERROR, states, text, summary, why), problem=problem)
     if change.has_assumed_nodes and (error := _fit_error(why)) and Constraint.RESOURCE in error.constraints:
         finding = replace(finding, fix=Proposal(Remedy.LARGER_NODE, name, {"requests": "requests"}))
@@ -213,7 +211,7 @@ def _volume_stall_findings(change: ReviewedChange) -> Iterator[Finding]:
 
     Either its surge pod happened to land beside the old pod, or only the next rollout is affected.
     """
-    reported = {row["workload"].key for row in change.rollout.unready}
+    reported = {row.workload.key for row in change.rollout.unready}
     for key in change.edits:
         if key in reported or not stalls_on_volume(change.new, key):
             continue

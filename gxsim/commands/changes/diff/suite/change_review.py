@@ -38,7 +38,7 @@ class SuiteReview:
     """
 
     findings: list[Finding]
-    expected: Table = field(default_factory=lambda: EXPECTED.table(()))
+    expected: Table[ExpectedRow] = field(default_factory=lambda: EXPECTED.build(()))
     notes: tuple[Note, ...] = ()
     allowed_downtime: frozenset[str] = frozenset()
 
@@ -91,7 +91,7 @@ def review_suite(
     findings = list(_excuse_single_replicas(findings, acceptance))
     return SuiteReview(
         findings=list(with_target_fixes(fold_into_missed_targets(findings))),
-        expected=EXPECTED.table(row._asdict() for row in dict.fromkeys(rows)),
+        expected=EXPECTED.build(dict.fromkeys(rows)),
         notes=(*(notes_on_cases(suite) if rows else ()), *suite.notes, *notes),
         allowed_downtime=allowed,
     )

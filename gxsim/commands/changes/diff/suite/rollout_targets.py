@@ -49,7 +49,7 @@ class RolloutJudgement:
     def _with_other_orders(self, observed: list[Impact]) -> list[Impact]:
         """Return the *observed* impacts with the outages that are permanent in another scheduling order."""
         races = find_preemption_races(self._change.rollout, Outcome.STAYS_DOWN)
-        subjects = [object_ref(race["object"], race["kind"]) for race in races if not race["value"]]
+        subjects = [object_ref(race.object, race.kind) for race in races if not race.value]
         reason = Reason(ReasonCode.SCHEDULING_ORDER)
         permanent = [Impact(subject, Effect.DOWN, reason, downtime_s=inf) for subject in subjects]
         return [*permanent, *(impact for impact in observed if impact.object not in subjects)]

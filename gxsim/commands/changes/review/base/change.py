@@ -290,8 +290,8 @@ class ReviewedChange:
     def unblocker(self) -> SharedUnblocker:
         """Proposes the fix for all pods that are Pending or rejected after the change, or that wait behind those."""
         rows = self.new.owner_rows
-        blocked = (row for row in self.rollout.unready if lacks_node(row["why"]) or is_quota_full(row["why"]))
-        keys = (row["workload"].key for row in blocked)
+        blocked = (row for row in self.rollout.unready if lacks_node(row.why) or is_quota_full(row.why))
+        keys = (row.workload.key for row in blocked)
         return SharedUnblocker(self.new.unblocker, (rows[key] for key in keys if key in rows))
 
     @cached_property
@@ -344,7 +344,7 @@ class ReviewedChange:
         podless = [key for key in self.affected_workloads if key in self.old.workloads and key[0] != "CronJob"]
         podless = [key for key in podless if not (self.old.pods[key] or self.new.pods[key])]
         rows = build_still_waiting_rows(self.old.placed, self.new.placed) if podless else ()
-        reasons = {row["workload"].key: brief_text(row["why"]) for row in rows}
+        reasons = {row.workload.key: brief_text(row.why) for row in rows}
         state = self.new.state
         pending = self.new.owning_workloads(state.pending_pods())
         waiting = {

@@ -5,7 +5,7 @@ from collections.abc import Iterable, Iterator
 from typing import Any
 
 from gxsim.analysis.base.fix_table import Fix
-from gxsim.analysis.targets.exceptions import EXPIRED, UNUSED
+from gxsim.analysis.targets.exceptions import EXPIRED, UNUSED, ExceptionRow
 from gxsim.analysis.targets.suite import Suite
 from gxsim.commands.changes.review.findings import (
     ACCEPTED,
@@ -108,14 +108,14 @@ def with_accepted_risks(headline: str, findings: Iterable[Finding]) -> str:
     return with_remark(headline, counted(count, "accepted risk")) if count else headline
 
 
-def idle_exceptions(exceptions: Table, *, is_change: bool = False) -> Iterator[str]:
+def idle_exceptions(exceptions: Table[ExceptionRow], *, is_change: bool = False) -> Iterator[str]:
     """Yield a sentence on the exceptions that have expired, and one on those that match no finding.
 
     The review of a change omits the latter, because the rest of the cluster may still need them.
     """
     for state in (EXPIRED,) if is_change else (EXPIRED, UNUSED):
-        rows = [exception for exception in exceptions.rows() if exception["state"] == state]
-        names = [f"{cells['object']} ({cells['rule']}, until {cells['last_day']})" for cells in rows]
+        rows = [exception for exception in exceptions.records() if exception.state == state]
+        names = [f"{exception.object} ({exception.rule}, until {exception.last_day})" for exception in rows]
         if names:
             noun = plural(len(names), "exception", "exceptions")
             yield f"{state.capitalize()} {noun}: {listed(names, 2)}."

@@ -8,7 +8,7 @@ from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.gaps.accepted_gaps import AcceptedGaps
 from gxsim.analysis.inputs.input_summary import InputSummary
 from gxsim.analysis.targets.assessment import Assessment
-from gxsim.analysis.targets.exceptions import RULE_FAILURES, ExceptionTracker
+from gxsim.analysis.targets.exceptions import RULE_FAILURES, ExceptionRow, ExceptionTracker
 from gxsim.analysis.targets.judge import Judge, Judgement, can_be_accepted
 from gxsim.analysis.targets.proposals import (
     INTENDED,
@@ -106,7 +106,7 @@ class Acceptance:
             return replace(summary, accepted=AcceptedGaps())
         return Assessment(self.judge, ()).with_gaps(summary)[1]
 
-    def exceptions_table(self) -> Table:
+    def exceptions_table(self) -> Table[ExceptionRow]:
         """Build the table ``exceptions``."""
         if self.suite.exceptions:
             if any(exception.rule == NO_ENDPOINT for exception in self.suite.exceptions):

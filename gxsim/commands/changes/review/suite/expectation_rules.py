@@ -3,7 +3,7 @@
 import math
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import NamedTuple
+from typing import Annotated, NamedTuple
 
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.capacity.copies.requested_increment import median_pod
@@ -28,7 +28,7 @@ from gxsim.commands.changes.review.suite.objectives import objective_finding
 from gxsim.errors import raise_all
 from gxsim.model.base.model_options import CORRECT_GRAPH
 from gxsim.model.base.notes import NO_EFFECT, Note
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.spec.expectation import Expectation
 from gxsim.model.spec.placement_metrics import METRICS
 from gxsim.model.spec.suite import SERVICE_METRICS, UNAVAILABLE, Disruption, is_objective, is_reserve, is_target
@@ -41,32 +41,23 @@ NO_OBJECT, UNDECIDED = "no object", "undecided"
 BEST_FIRST = (HOLDS, ACCEPTED, UNDECIDED, AS_BEFORE, BROKEN)
 ADD_NODES = "Add all Nodes, with their zone labels, to the input"
 SEE_DRAIN = "Run gxsim drain --all, and resolve what it reports"
-EXPECTED = TableSchema(
-    "expected",
-    "Expectations of the suite after the change; empty if the change has no effect",
-    (
-        Column("expectation", str, "Expectation as written in the suite", "Expectation"),
-        Column(
-            "verdict",
-            str,
-            "holds, broken (by the change), as before (fails, but no worse), accepted (by an exception), undecided "
-            "(part of it could not be simulated) or no object (nothing matches)",
-            "Verdict",
-        ),
-        Column("object", str, "Worst Service, consensus group, pool or path, or cluster", "Object"),
-        Column("observed", str, "Value after the change", "Observed"),
-    ),
-    given_by=("gxsim diff",),
-)
 
 
-class ExpectedRow(NamedTuple):
-    """A row of the table ``expected``."""
+class ExpectedRow(Row, frozen=True):
+    """Expectations of the suite after the change; empty if the change has no effect."""
 
-    expectation: str
-    verdict: str
-    object: str
-    observed: str
+    expectation: Annotated[str, "Expectation as written in the suite", "Expectation"]
+    verdict: Annotated[
+        str,
+        "holds, broken (by the change), as before (fails, but no worse), accepted (by an exception), undecided "
+        "(part of it could not be simulated) or no object (nothing matches)",
+        "Verdict",
+    ]
+    object: Annotated[str, "Worst Service, consensus group, pool or path, or cluster", "Object"]
+    observed: Annotated[str, "Value after the change", "Observed"]
+
+
+EXPECTED = TableSchema.of(ExpectedRow, "expected", given_by=("gxsim diff",))
 
 
 class ExpectationResults(NamedTuple):
@@ -88,7 +79,7 @@ def check_expectations(side: ClusterView, judge: Judge) -> ExpectationResults:
     if needs_runs or judge.suite.awaits_exceptions:
         evaluator.downtimes.judge_failures(Disruption.NODE)
     notes = [*notes_on_cases(judge.suite), *judge.suite.notes_on_rollout_targets()]
-    return ExpectationResults(findings, EXPECTED.table(()), notes)
+    return ExpectationResults(findings, EXPECTED.build(()), notes)
 
 
 def compare_expectations(

@@ -179,8 +179,8 @@ class ExpectationEvaluator:
         if self.score.percent is None:
             return {}
         return {CLUSTER: observed(self.score.percent, self.score.outages)} | {
-            row["service"]: observed(row["score_percent"], row["outages"], self._workloads(row["service"]))
-            for row in self.score.services.rows()
+            row.service: observed(row.score_percent, row.outages, self._workloads(row.service))
+            for row in self.score.services.records()
         }
 
     @cached_property

@@ -1,26 +1,19 @@
 """Tabulate the effects of a change, for ``gxsim whatif`` and ``gxsim diff``."""
 
 from collections import Counter
-from collections.abc import Iterator, Mapping
-from typing import Any
+from collections.abc import Iterator
 
 from gxsim.analysis.comparison.placement_diff import Difference
-from gxsim.commands.changes.whatif.emptying import EMPTYING
+from gxsim.commands.changes.whatif.emptying import EmptyingRow
 from gxsim.commands.changes.whatif.result import FIGURES_BY_CHANGE, WhatIf
 from gxsim.model.spec.placement_metrics import FIGURE_KEYS, HIGHER, LOWER, METRICS
 from gxsim.report.capacity.placement import change_tone
 from gxsim.report.text.formatting import approximate_duration, counted, listed, plural
-from gxsim.report.text.grid import Cell, Grid, Heading, headings, row
+from gxsim.report.text.grid import Cell, Grid, Heading, row
+from gxsim.report.text.table_drawing import draw_table
 from gxsim.util.sentences import Option, Sentence
 
 MAX_STEPS = 4  # that get a column each
-EMPTYING_OBSTACLES = {
-    "on_volumes": "with a local volume",
-    "bare": "without a controller",
-    "pending": "fitting no other node",
-    "refused": "that admission would reject",
-    "held_by_budgets": "blocked by a PDB",
-}
 
 
 def in_other_namespaces(difference: Difference, namespace: str) -> Iterator[str]:
@@ -35,9 +28,9 @@ def in_other_namespaces(difference: Difference, namespace: str) -> Iterator[str]
 def moves_phrase(difference: Difference) -> str:
     """Count the pods that are affected, as in ``1 pod moves and 2 pods are created``."""
     counts = Counter[tuple[str, str]]()
-    for move in difference.moves.rows():
-        verbs = ("moves", "move") if move["old"] else ("is created", "are created")
-        counts[verbs if move["new"] else ("is deleted", "are deleted")] += move["pods"]
+    for move in difference.moves.records():
+        verbs = ("moves", "move") if move.old else ("is created", "are created")
+        counts[verbs if move.new else ("is deleted", "are deleted")] += move.pods
     parts = [f"{counted(count, 'pod')} {plural(count, *verbs)}" for verbs, count in counts.items()]
     return listed(parts) if parts else "no pod moves"
 
@@ -51,29 +44,25 @@ def effects_grid(difference: Difference) -> Grid:
 
 def _effects(difference: Difference) -> Iterator[tuple[str, str, str]]:
     """Yield (object, effect, detail) for each rejection, outage or other disruption that the change meets."""
-    for update in difference.refused_updates.rows():
-        yield update["object"], "update rejected" if update["exists"] else "creation rejected", update["why"]
-    for outage in difference.down_services.rows():
-        downtime = approximate_duration(outage["none_s"]) if outage["none_s"] else "until a later change"
-        yield outage["service"], "down", "permanently" if outage["for_good"] else downtime
+    for update in difference.refused_updates.records():
+        yield update.object, "update rejected" if update.exists else "creation rejected", str(update.why)
+    for outage in difference.down_services.records():
+        downtime = approximate_duration(outage.none_s) if outage.none_s else "until a later change"
+        yield outage.service, "down", "permanently" if outage.for_good else downtime
     for service in difference.unprobed_services:
         yield service, "may go down", "until new pods without a readiness probe listen"
-    for gap in difference.drain_gaps.rows():
-        yield gap["service"], "down in the drain", approximate_duration(gap["none_s"])
-    for obstacle in difference.drain_obstacles.rows():
-        yield (
-            obstacle["pod"] or obstacle["node"],
-            "blocks the drain" if obstacle["blocks"] else "side effect",
-            obstacle["why"],
-        )
-    for rollout in difference.held_rollouts.rows():
-        yield rollout["workload"], "not rolled out", rollout["why"]
-    for workload in difference.preempted.rows():
-        yield workload["workload"], "preempted", counted(workload["pods"], "pod")
+    for gap in difference.drain_gaps.records():
+        yield gap.service, "down in the drain", approximate_duration(gap.none_s or 0.0)
+    for obstacle in difference.drain_obstacles.records():
+        yield obstacle.pod or obstacle.node, "blocks the drain" if obstacle.blocks else "side effect", str(obstacle.why)
+    for rollout in difference.held_rollouts.records():
+        yield str(rollout.workload), "not rolled out", rollout.why
+    for preempted in difference.preempted.records():
+        yield str(preempted.workload), "preempted", counted(preempted.pods, "pod")
     for rejected in difference.refused_replacements.records():
         yield rejected.workload, "cannot be recreated", rejected.why
-    for workload in difference.still_waiting.rows():
-        yield workload["workload"], "still not running", workload["why"]
+    for waiting in difference.still_waiting.records():
+        yield str(waiting.workload), "still not running", str(waiting.why)
 
 
 def metrics_grid(result: WhatIf) -> Grid:
@@ -105,32 +94,36 @@ def _value_cell(value: float | None, before: float | None, better: str) -> Cell:
 
 def emptying_grid(result: WhatIf) -> Grid:
     """Tabulate whether the pods of each node fit on the others, nodes that can be emptied first."""
-    nodes = sorted(result.emptying.rows(), key=lambda node: (not node["together"], not node["can"]))
-    rows = tuple(
-        row(node["node"], str(node["to_move"]), _can_empty_cell(node), ", ".join(_obstacles(node)) or "–")
-        for node in nodes
+    return draw_table(
+        result.emptying,
+        "Nodes that can be emptied",
+        "node",
+        (Heading("Pods", numeric=True), lambda node: str(node.to_move)),
+        (Heading("Can be emptied", keep_if_constant=True), _can_empty_cell),
+        (Heading("Pods in the way"), lambda node: ", ".join(_obstacles(node)) or "–"),
+        rows=sorted(result.emptying.records(), key=lambda node: (not node.together, not node.can)),
     )
-    columns = (
-        *headings(EMPTYING, "node"),
-        Heading("Pods", numeric=True),
-        Heading("Can be emptied", keep_if_constant=True),
-        Heading("Pods in the way"),
-    )
-    return Grid(name=EMPTYING.name, title="Nodes that can be emptied", columns=columns, rows=rows)
 
 
-def _can_empty_cell(node: Mapping[str, Any]) -> Cell:
-    if not node["can"]:
+def _can_empty_cell(node: EmptyingRow) -> Cell:
+    if not node.can:
         return Cell("no", "warn")
-    return Cell("yes" if node["together"] else "only alone", "good")
+    return Cell("yes" if node.together else "only alone", "good")
 
 
-def _obstacles(node: Mapping[str, Any]) -> Iterator[str]:
+def _obstacles(node: EmptyingRow) -> Iterator[str]:
     """Yield a phrase for each obstacle to emptying or scaling down *node*."""
-    if node["control_plane"]:
+    if node.control_plane:
         yield "may run the control plane"
-    yield from (f"{node[name]} {label}" for name, label in EMPTYING_OBSTACLES.items() if node[name])
-    if node["out_of_memory"]:
-        yield f"{node['out_of_memory']} would run out of memory"
-    if node["can"] and node["keep_autoscaler"]:
-        yield f"no scale-down: {node['keep_autoscaler']}"
+    counts = {
+        "with a local volume": node.on_volumes,
+        "without a controller": node.bare,
+        "fitting no other node": node.pending,
+        "that admission would reject": node.refused,
+        "blocked by a PDB": node.held_by_budgets,
+    }
+    yield from (f"{pods} {label}" for label, pods in counts.items() if pods)
+    if node.out_of_memory:
+        yield f"{node.out_of_memory} would run out of memory"
+    if node.can and node.keep_autoscaler:
+        yield f"no scale-down: {node.keep_autoscaler}"

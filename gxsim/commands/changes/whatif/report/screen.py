@@ -8,8 +8,9 @@ from dataclasses import replace
 from gxsim.analysis.base.fix_table import list_fixes, select_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.comparison.moves import PENDING_LABEL
-from gxsim.analysis.comparison.placement_diff import Difference
-from gxsim.analysis.outage.races import Outcome, race_objects, races_in_namespace
+from gxsim.analysis.comparison.placement_diff import Difference, count_worst_pending
+from gxsim.analysis.edits.rollouts import UNREADY_ROLLOUTS
+from gxsim.analysis.outage.races import Outcome, RaceRow, race_objects, races_in_namespace
 from gxsim.analysis.outage.user_harms import has_modelled_outage
 from gxsim.analysis.targets.stakes import Urgency
 from gxsim.commands.changes.diff.report.cause_blocks import CauseBlock, list_cause_blocks
@@ -36,14 +37,13 @@ from gxsim.commands.changes.whatif.report.changes import (
     moves_phrase,
 )
 from gxsim.commands.changes.whatif.report.risks import ChangeRisk, ChangeRisks, is_harm, loses_data
-from gxsim.commands.changes.whatif.result import WhatIf
+from gxsim.commands.changes.whatif.result import STEPS, WhatIf
 from gxsim.commands.changes.whatif.user_outages import find_change_harms
 from gxsim.model.base.notes import UNKNOWN
 from gxsim.model.base.table import Table
 from gxsim.model.spec.placement_metrics import FIGURE_KEYS
 from gxsim.report.capacity.names import MAX_TWO_LINES, first_that_fits, join_names
 from gxsim.report.capacity.placement import moves_grids, totals_by_node_grid
-from gxsim.report.capacity.result_grid import result_grid
 from gxsim.report.capacity.scale_down import (
     describe_drift,
     describe_keeping_pods,
@@ -64,8 +64,9 @@ from gxsim.report.failures.unknown_starts import describe_unprobed
 from gxsim.report.failures.user_harms import describe_user_harms
 from gxsim.report.sections.node_pools import describe_pool_response, pool_grids
 from gxsim.report.text.formatting import approximate_duration, approximate_range, counted, listed, plural
-from gxsim.report.text.grid import Grid, Heading, row
+from gxsim.report.text.grid import Grid, Heading, heading, row
 from gxsim.report.text.name_lists import current_name_lists
+from gxsim.report.text.table_drawing import draw_table
 from gxsim.simulation.dependencies.build import DNS_SERVICES
 from gxsim.simulation.reasons import Cause
 from gxsim.simulation.results.node_pools import uncertain_workloads
@@ -107,7 +108,7 @@ def whatif_answer(result: WhatIf, namespace: str = "", *, with_fixes: bool = Tru
             details=lambda: [emptying_grid(result)],
         )
     if not len(result.steps):
-        emptiable = sum(result.emptying.columns["together"])
+        emptiable = sum(node.together for node in result.emptying.records())
         return replace(
             answer,
             headline=f"No change was given. {counted(emptiable, 'node').capitalize()} can be emptied.",
@@ -125,7 +126,7 @@ def whatif_answer(result: WhatIf, namespace: str = "", *, with_fixes: bool = Tru
         explained = {finding.key for cause in causes for finding in cause.findings}
         table = _summary_grid(finding for finding in review.all_findings if finding.key not in explained)
     elif not risks:
-        table = next(iter(moves_grids(difference.moves.rows())), None)
+        table = next(iter(moves_grids(difference.moves)), None)
     names_outages = risks or (not review.allowed_downtime and find_change_harms(difference, result.after))
     findings = [
         *(in_other_namespaces(result.difference, namespace) if namespace else ()),
@@ -178,9 +179,9 @@ def _list_harmful_causes(review: DiffResult) -> list[CauseBlock]:
     return [cause for cause in list_cause_blocks(review) if any(map(is_harm, cause.findings))]
 
 
-def _list_race_blocks(result: WhatIf, races: Table) -> list[Block]:
+def _list_race_blocks(result: WhatIf, races: Table[RaceRow]) -> list[Block]:
     """Return a block on the Services that go down only in other orders of pods than the one shown."""
-    services = race_objects(races.where(lambda race: not race["value"]), Outcome.GOES_DOWN)
+    services = race_objects(races.keep(lambda race: not race.value), Outcome.GOES_DOWN)
     fixes = select_fixes(list_fixes(result.fixes), [ORDER_SUBJECT]) if services else ()
     if not fixes:
         return []
@@ -240,7 +241,7 @@ def _outages(result: WhatIf, difference: Difference, risks: Sequence[ChangeRisk]
     """
     if difference.loses_control_plane:
         yield "takes down the control plane"
-    permanent = [outage["service"] for outage in difference.down_services.rows() if outage["for_good"]]
+    permanent = [outage.service for outage in difference.down_services.records() if outage.for_good]
     harms = find_change_harms(difference, result.after)
     down = [item.risk for item in risks if item.risk.stake.is_down and not item.risk.stake.needs_later_failure]
     if harms and (not permanent or harms[0].downtime_s == math.inf) and (has_modelled_outage(harms) or not down):
@@ -259,7 +260,7 @@ def _outages(result: WhatIf, difference: Difference, risks: Sequence[ChangeRisk]
             yield describe_outage(unrecovered.name, "permanently", [unrecovered])
     elif permanent:
         yield f"takes down {_services_phrase(permanent)} permanently"
-    elif interrupted := len({*difference.down_services.columns["service"], *difference.drain_gaps.columns["service"]}):
+    elif interrupted := len({outage.service for outage in difference.outages}):
         yield f"interrupts {counted(interrupted, 'Service')}"
 
 
@@ -269,8 +270,7 @@ def _harms(result: WhatIf, difference: Difference, namespace: str, risks: Sequen
     more_rejected = result.after.count_rejected(namespace) - result.before.count_rejected(namespace)
     if rejected := len(difference.refused_updates):
         yield f"is rejected for {counted(rejected, 'object')}"
-    if any(difference.drain_obstacles.columns["blocks"]):
-        causes = {obstacle["cause"] for obstacle in difference.drain_obstacles.rows() if obstacle["blocks"]}
+    if causes := {obstacle.cause for obstacle in difference.drain_obstacles.records() if obstacle.blocks}:
         blockers = _name_first(item for item in risks if item.risk.stake.urgency is Urgency.BLOCKS_DRAIN)
         yield f"needs a drain that {'a PDB blocks' if Cause.PDB in causes else 'is blocked'}{blockers}"
     if difference.newly_pending:
@@ -291,12 +291,12 @@ def _harms(result: WhatIf, difference: Difference, namespace: str, risks: Sequen
 
 def _describe_pending(difference: Difference, risks: Sequence[ChangeRisk]) -> str:
     """Count the Pending pods that *risks* show, and name their workloads. Return "" if outages stand for them all."""
-    pending = difference.moves.where(lambda move: move["new"] == PENDING_LABEL)
+    pending = [move for move in difference.moves.records() if move.new == PENDING_LABEL]
     unready = (item for item in risks if item.finding.rule == NOT_READY and not item.risk.stake.is_down)
-    waiting = [item for item in unready if not item.risk.keys.isdisjoint(pending.columns["workload"])]
+    waiting = [item for item in unready if any(move.workload in item.risk.keys for move in pending)]
     if waiting:
         keys = {key for item in waiting for key in item.risk.keys}
-        pods = sum(move["pods"] for move in pending.rows() if move["workload"] in keys)
+        pods = sum(move.pods for move in pending if move.workload in keys)
         return f"{counted(pods, 'pod')} Pending{_name_first(waiting)}"
     if any(item.risk.stake.is_permanent for item in risks):
         return ""
@@ -355,17 +355,16 @@ def _cost_facts(result: WhatIf) -> list[str]:
 
 def _describe_brief_outages(difference: Difference) -> Iterator[str]:
     """Yield a sentence on the Services that are temporarily down while the change is applied, and for how long."""
-    outages = [*difference.drain_gaps.rows(), *difference.down_services.rows()]
-    temporary = [outage for outage in outages if outage["none_s"] and not outage.get("for_good")]
+    temporary = [(row.service, row.none_s) for row in difference.outages if row.none_s and row.none_s < math.inf]
     if temporary:
-        temporary.sort(key=lambda outage: -outage["none_s"])
-        names = join_names([outage["service"] for outage in temporary], 58)
-        times = approximate_range([outage["none_s"] for outage in temporary])
+        temporary.sort(key=lambda outage: -outage[1])
+        names = join_names([service for service, _ in temporary], 58)
+        times = approximate_range([downtime_s for _, downtime_s in temporary])
         yield f"The change takes down {names} for {times}."
 
 
 def _describe_held(difference: Difference) -> Iterator[str]:
-    if held := difference.held_rollouts.columns["workload"]:
+    if held := [str(rollout.workload) for rollout in difference.held_rollouts.records()]:
         yield f"{join_names(held, 50)} {plural(len(held), 'does', 'do')} not roll out to all pods."
 
 
@@ -373,8 +372,7 @@ def _describe_capacity(result: WhatIf, rules: Sequence[str]) -> Foot:
     """Give the changes of capacity that no finding of the shown *rules* reports, such as improvements."""
     if any(node.has_unknown_size for node in result.before.case.cluster.nodes):
         return Foot()
-    survival, foot = result.difference.survival.columns, Foot()
-    old, new = (max(filter(None, survival[f"{side}_pending"]), default=0) for side in ("old", "new"))
+    (old, new), foot = count_worst_pending(result.difference.survival), Foot()
     if old > new or (old < new and "capacity" not in rules):
         pending = f"Afterwards, the worst node failure leaves {counted(new, 'pod')} Pending (before the change: {old})."
         foot = Foot(findings=[pending]) if new else Foot(checked=[pending])
@@ -419,11 +417,17 @@ def _pool_caveats(result: WhatIf, review: DiffResult) -> Iterator[str]:
 def _details(result: WhatIf, review: DiffResult) -> Iterator[Grid]:
     if review.all_findings:
         yield findings_grid(review.all_findings, review.fixes)
-        yield from moves_grids(result.difference.moves.rows())
+        yield from moves_grids(result.difference.moves)
     if len(result.steps) > 1:
-        yield result_grid(result.steps, "Steps", "change", "moved", "new", "gone", "newly_pending")
-    unready = result_grid(
-        result.difference.unready_rollouts, "Pods that do not become Ready", "workload", "unready", "why"
+        columns = (heading(column)._replace(keep_if_constant=True) for column in STEPS.columns)
+        yield draw_table(result.steps, "Steps", *columns)
+    workload, _, pods, why = (heading(column)._replace(keep_if_constant=True) for column in UNREADY_ROLLOUTS.columns)
+    unready = draw_table(
+        result.difference.unready_rollouts,
+        "Pods that do not become Ready",
+        workload,
+        pods,
+        (why, lambda rollout: str(rollout.why) or "–"),
     )
     yield from (effects_grid(result.difference), unready, metrics_grid(result))
     yield from (totals_by_node_grid(result.difference), emptying_grid(result))

@@ -144,7 +144,7 @@ def _expectations_grid(result: Alerting) -> Grid:
 
 def _missing_prometheus(result: Alerting) -> Iterator[Statement]:
     """Yield a statement on each Prometheus that is not running, with why it is Pending if that is known."""
-    diagnoses = {pod["pod"]: pod["diagnosis"].rstrip(".") for pod in result.beginning.pending.rows()}
+    diagnoses = {pod.pod: str(pod.diagnosis).rstrip(".") for pod in result.beginning.pending.records()}
     for prometheus in result.absent:
         state = "is Pending" if prometheus.pending else "is not running"
         effect = "no alert can fire" if prometheus.is_last else "its alerts cannot fire"

@@ -3,9 +3,8 @@
 import shlex
 from bisect import bisect
 from collections import Counter, defaultdict
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import groupby, islice
-from operator import itemgetter
 from typing import Any
 
 from gxsim.analysis.base.fix_table import list_fixes, select_fixes
@@ -20,12 +19,13 @@ from gxsim.commands.failures.availability.tables import (
     AFTER_REPAIR,
     AVAILABILITY,
     BEFORE_REPAIR,
-    CUT_SETS,
-    FAILURE_RATES,
-    FIX_FIRST,
-    IMPORTANCE,
     NOT_BY_ITSELF,
     RECOVERIES,
+    AvailabilityRow,
+    CutSetRow,
+    FailureRateRow,
+    FixFirstRow,
+    SubjectRow,
 )
 from gxsim.model.base.model_options import ADD_NODE_FAILURES
 from gxsim.model.base.notes import ABOUT_NODE_FAILURE, ABOUT_OUTAGES
@@ -43,6 +43,7 @@ from gxsim.report.text.formatting import (
 )
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, headings, row
 from gxsim.report.text.short_names import list_whole_names
+from gxsim.report.text.table_drawing import draw_table
 from gxsim.simulation.dependencies.graph import ENTRY, GROUP, PATH, SERVICE
 from gxsim.util.sentences import (
     NamedNode,
@@ -56,7 +57,6 @@ from gxsim.util.sentences import (
 )
 from gxsim.util.units import counted, human_duration
 
-Row = Mapping[str, Any]
 SERVICE_KIND, GROUP_KIND = SUBJECT_KINDS[SERVICE], SUBJECT_KINDS[GROUP]
 MAX_CAUSES = 3  # per subject in the details
 MAX_CUT_SETS = 10  # of the overall downtime
@@ -120,14 +120,14 @@ def rates_caveats(result: Availability) -> list[str]:
     return [Sentence(f"The downtimes rest on {rates}. To give your own: ", ADD_NODE_FAILURES)] if rates else []
 
 
-def _overall_rows(rows: Iterable[Row]) -> list[Row]:
+def _overall_rows[R: SubjectRow](rows: Iterable[R]) -> list[R]:
     """Keep the *rows* about overall availability, dropping those about one Service or other object."""
-    return [cells for cells in rows if cells["kind"] == PRODUCT]
+    return [cells for cells in rows if cells.kind == PRODUCT]
 
 
-def _overall(result: Availability) -> Row | None:
+def _overall(result: Availability) -> AvailabilityRow | None:
     """Return the table row with the overall availability, or None if there is none."""
-    return next(iter(_overall_rows(result.availability.rows())), None)
+    return next(iter(_overall_rows(result.availability.records())), None)
 
 
 def _already_down(result: Availability) -> list[str]:
@@ -147,9 +147,9 @@ def _display_name(key: str) -> str:
     return "overall" if key == PRODUCT else key.removeprefix(f"{SERVICE_KIND} ")
 
 
-def _name(subject: Row) -> str:
+def _name(subject: SubjectRow) -> str:
     """Return the display name of the Service or other object that the table row *subject* is about."""
-    return _display_name(AvailabilitySubject(subject["kind"], subject["subject"]).key)
+    return _display_name(AvailabilitySubject(subject.kind, subject.subject).key)
 
 
 def _headline(result: Availability) -> str:
@@ -162,10 +162,10 @@ def _headline(result: Availability) -> str:
 def _format_inferred_downtime(result: Availability) -> str:
     """Format the overall downtime if inferred dependencies count. Return "" if they make no visible difference."""
     overall = _overall(result)
-    if overall is None or overall["may_be_down_minutes"] is None:
+    if overall is None or overall.may_be_down_minutes is None:
         return ""
-    downtime = format_downtime(overall["may_be_down_minutes"])
-    return "" if downtime == format_downtime(overall["down_minutes"]) else downtime
+    downtime = format_downtime(overall.may_be_down_minutes)
+    return "" if downtime == format_downtime(overall.down_minutes) else downtime
 
 
 def _describe_saving(result: Availability) -> str:
@@ -184,19 +184,19 @@ def _describe_downtime(result: Availability) -> str:
     overall, down = _overall(result), _already_down(result)
     if overall is None:
         return f"Already down without any failure: {list_whole_names(down, 50)}."
-    downtime, availability = format_downtime(overall["down_minutes"]), format_availability(overall["available_percent"])
+    downtime, availability = format_downtime(overall.down_minutes), format_availability(overall.available_percent)
     if not all(result.restores.values()):  # the time to restore erased data comes on top
         downtime, availability = f"at least {downtime.removeprefix('~')}", f"at most {availability}"
     if down:
         subject = down[0] if len(down) == 1 else _count_subjects(result.failing)
         rest = "Everything else stays up"
-        if overall["down_minutes"]:
+        if overall.down_minutes:
             rest = f"Elsewhere, expect {downtime} of downtime a year ({availability} available)"
         return f"{subject} {plural(len(down), 'is', 'are')} down now. {rest}."
     kind = SUBJECT_KINDS[PATH] if any(member.kind == SUBJECT_KINDS[PATH] for member in result.product) else SERVICE_KIND
     members = [member.key for member in result.product if member.kind == kind]
     members = members or [member.key for member in result.product]
-    if not overall["down_minutes"]:
+    if not overall.down_minutes:
         return f"No simulated failure causes downtime for {_count_subjects(members)}."
     if len(members) == 1:
         return f"{_display_name(members[0])} is down {downtime} a year ({availability} available)."
@@ -211,16 +211,18 @@ def _count_subjects(keys: Collection[str]) -> str:
 
 def _subjects_table(result: Availability) -> Grid:
     """Tabulate the availability of Services and paths, worst first. Similar ones with one main cause share a row."""
-    subjects = [subject for subject in result.availability.rows() if subject["kind"] != PRODUCT]
-    main_causes = {_name(cut_set): _short_cause(result, cut_set) for cut_set in _top_of_each(result.cut_sets.rows(), 1)}
-    single_causes = {_name(cut_set) for cut_set in result.cut_sets.rows() if cut_set["order"] == 1}
-    groups = defaultdict[tuple[str, int], list[Row]](list)
+    subjects = [subject for subject in result.availability.records() if subject.kind != PRODUCT]
+    main_causes = {
+        _name(cut_set): _short_cause(result, cut_set) for cut_set in _top_of_each(result.cut_sets.records(), 1)
+    }
+    single_causes = {_name(cut_set) for cut_set in result.cut_sets.records() if cut_set.order == 1}
+    groups = defaultdict[tuple[str, int], list[AvailabilityRow]](list)
     for subject in subjects:
-        band = bisect(BANDS, subject["available_percent"])
-        is_beyond_cut_sets = subject["method"] == EXACT and subject["down_minutes"] > 0
+        band = bisect(BANDS, subject.available_percent)
+        is_beyond_cut_sets = subject.method == EXACT and subject.down_minutes > 0
         cause = main_causes.get(_name(subject), "many simultaneous failures" if is_beyond_cut_sets else "–")
-        is_background = AvailabilitySubject(subject["kind"], subject["subject"]).key in result.background
-        if band == len(BANDS) and _name(subject) not in single_causes and subject["down_minutes"] > 0:
+        is_background = AvailabilitySubject(subject.kind, subject.subject).key in result.background
+        if band == len(BANDS) and _name(subject) not in single_causes and subject.down_minutes > 0:
             cause = REDUNDANT
         groups[BACKGROUND_GROUP if is_background else (cause, band)].append(subject)
     if BACKGROUND_GROUP in groups:
@@ -233,9 +235,9 @@ def _subjects_table(result: Availability) -> Grid:
 
     rows = [row(names_cell(down), Cell("0%", "bad"), "always", "already down")] if down else []
     for (cause, band), group in groups.items():
-        downtimes = dict.fromkeys(format_downtime(subject["down_minutes"]) for subject in (group[-1], group[0]))
+        downtimes = dict.fromkeys(format_downtime(subject.down_minutes) for subject in (group[-1], group[0]))
         downtime = " to ".join(text.lstrip("~") for text in downtimes) if len(downtimes) > 1 else next(iter(downtimes))
-        availability = Cell(format_availability(group[0]["available_percent"]), TONES.get(band, ""))
+        availability = Cell(format_availability(group[0].available_percent), TONES.get(band, ""))
         rows.append(row(names_cell(map(_name, group)), availability, downtime, cause))
     columns = (
         Heading(f"Service ({namespace})" if namespace else "Service"),
@@ -262,20 +264,20 @@ def _short_component(result: Availability, title: str) -> str:
     return apply_short_names(Sentence(*parts), shorten_node_names(node.name for node in result.case.cluster.nodes))
 
 
-def _short_cause(result: Availability, cut_set: Row) -> str:
+def _short_cause(result: Availability, cut_set: CutSetRow) -> str:
     """Name the components of *cut_set*, whose joint failure causes an outage.
 
     Several components that exceed ``CAUSE_WIDTH`` are counted instead, as in "3 simultaneous failures".
     """
-    cause = _short_component(result, cut_set["parts"])
-    if cut_set["order"] > 1 and len(cause) > CAUSE_WIDTH:
-        return f"{cut_set['order']} simultaneous failures"
+    cause = _short_component(result, cut_set.parts)
+    if cut_set.order > 1 and len(cause) > CAUSE_WIDTH:
+        return f"{cut_set.order} simultaneous failures"
     return cause
 
 
-def _share(cut_set: Row) -> str:
+def _share(cut_set: CutSetRow) -> str:
     """Format the percentage of the downtime that the failures in *cut_set* cause."""
-    return percent(cut_set["share_percent"]) if cut_set["share_percent"] >= 1 else "<1%"
+    return percent(cut_set.share_percent) if cut_set.share_percent >= 1 else "<1%"
 
 
 def _blocks(result: Availability) -> Iterator[Block]:
@@ -289,39 +291,39 @@ def _blocks(result: Availability) -> Iterator[Block]:
             fixes=select_fixes(fixes, [DOWN_NOW]),
             tone="bad",
         )
-    worst = next(result.fix_first.rows(), None)
-    if worst and (for_worst := select_fixes(fixes, [worst["part"]])):
-        part = _short_component(result, worst["part"])
+    worst = next(iter(result.fix_first.records()), None)
+    if worst and (for_worst := select_fixes(fixes, [worst.part])):
+        part = _short_component(result, worst.part)
         yield Block(
-            title=f"{capitalise(part)}: causes {format_downtime(worst['gain_minutes'])} of downtime a year",
+            title=f"{capitalise(part)}: causes {format_downtime(worst.gain_minutes)} of downtime a year",
             why=_explain_part(result, worst),
             fixes=for_worst,
         )
     if cut_set := result.control_plane_cut_set:
         yield Block(
-            title=f"Control plane: down {format_downtime(cut_set['down_minutes'])} a year",
+            title=f"Control plane: down {format_downtime(cut_set.down_minutes)} a year",
             why=f"etcd loses its quorum if {_short_cause(result, cut_set)} fails.",
             fixes=select_fixes(fixes, [CONTROL_PLANE]),
         )
 
 
-def _explain_part(result: Availability, fix: Row) -> str:
+def _explain_part(result: Availability, fix: FixFirstRow) -> str:
     """Say what the part of the row *fix* of ``fix_first`` takes down, and how much its repair time matters."""
-    alone = (cut_set for cut_set in result.cut_sets.rows() if cut_set["parts"] == fix["part"])
-    names = [_name(cut_set) for cut_set in alone if cut_set["kind"] != PRODUCT]
+    alone = (cut_set for cut_set in result.cut_sets.records() if cut_set.parts == fix.part)
+    names = [_name(cut_set) for cut_set in alone if cut_set.kind != PRODUCT]
     why = "It causes outages only together with other failures."
     if names:
         why = f"Its failure alone takes down {list_whole_names(names, 60)}."
-    if fix["faster_gain_minutes"] >= MIN_SAVING_MINUTES:
-        why += f" Repairs that take half as long would save {format_downtime(fix['faster_gain_minutes'])} a year."
+    if fix.faster_gain_minutes >= MIN_SAVING_MINUTES:
+        why += f" Repairs that take half as long would save {format_downtime(fix.faster_gain_minutes)} a year."
     return why
 
 
 def _manual_recoveries(result: Availability) -> list[str]:
     """List the workloads that do not recover by themselves from a node failure."""
     nodes = result.node_parts
-    rows = (recovery for recovery in result.recovery_times.rows() if recovery["slowest_part"] in nodes)
-    return list(dict.fromkeys(recovery["workload"] for recovery in rows if recovery["back"] == NOT_BY_ITSELF))
+    rows = (recovery for recovery in result.recovery_times.records() if recovery.slowest_part in nodes)
+    return list(dict.fromkeys(recovery.workload for recovery in rows if recovery.back == NOT_BY_ITSELF))
 
 
 def _next_step(result: Availability) -> NextStep | None:
@@ -350,70 +352,65 @@ def _list_gaps(result: Availability) -> Iterator[str]:
     if result.unneeded and _overall(result):
         names = list_whole_names(result.unneeded, 45)
         yield f"The overall downtime leaves out {names}, which nothing is known to need."
-    if large := [_name(subject) for subject in result.availability.rows() if subject["method"] != EXACT]:
+    if large := [_name(subject) for subject in result.availability.records() if subject.method != EXACT]:
         yield f"The causes of {list_whole_names(large, 55)} are approximate, so a larger one may be missing."
 
 
-def _top_of_each(rows: Iterable[Row], count: int) -> Iterator[Row]:
+def _top_of_each(rows: Iterable[CutSetRow], count: int) -> Iterator[CutSetRow]:
     """Yield the first *count* rows about each Service or other object. Its rows must be adjacent."""
-    for _, of_subject in groupby(rows, key=itemgetter("kind", "subject")):
+    for _, of_subject in groupby(rows, key=lambda cut_set: (cut_set.kind, cut_set.subject)):
         yield from islice(of_subject, count)
 
 
-def _cut_set_cells(cut_set: Row) -> tuple[str, str, str]:
-    return cut_set["parts"], format_downtime(cut_set["down_minutes"]), _share(cut_set)
+def _format_cut_set_downtime(cut_set: CutSetRow) -> str:
+    return format_downtime(cut_set.down_minutes)
 
 
 def _cut_sets_grid(result: Availability) -> Grid:
-    cut_sets = _overall_rows(result.cut_sets.rows())
-    return Grid(
-        name=CUT_SETS.name,
-        title="Causes of overall downtime",
+    cut_sets = _overall_rows(result.cut_sets.records())
+    return draw_table(
+        result.cut_sets,
+        "Causes of overall downtime",
+        "parts",
+        ("down_minutes", _format_cut_set_downtime),
+        ("share_percent", _share),
+        rows=cut_sets[:MAX_CUT_SETS],
         legend=f"Top {MAX_CUT_SETS} of {counted(len(cut_sets), 'minimal cut set')}." if cut_sets[MAX_CUT_SETS:] else "",
-        columns=headings(CUT_SETS, "parts", "down_minutes", "share_percent"),
-        rows=tuple(row(*_cut_set_cells(cut_set)) for cut_set in cut_sets[:MAX_CUT_SETS]),
     )
 
 
 def _savings_grid(result: Availability) -> Grid:
-    return Grid(
-        name=FIX_FIRST.name,
-        title="Yearly downtime saved per fix",
-        columns=headings(FIX_FIRST, "part", "gain_minutes", "faster_gain_minutes", "stops"),
-        rows=tuple(
-            row(
-                fix["part"],
-                format_downtime(fix["gain_minutes"]),
-                format_downtime(fix["faster_gain_minutes"]),
-                fix["stops"] or "–",
-            )
-            for fix in result.fix_first.rows()
-        ),
+    return draw_table(
+        result.fix_first,
+        "Yearly downtime saved per fix",
+        "part",
+        ("gain_minutes", lambda fix: format_downtime(fix.gain_minutes)),
+        ("faster_gain_minutes", lambda fix: format_downtime(fix.faster_gain_minutes)),
+        ("stops", lambda fix: fix.stops or "–"),
     )
 
 
 def _subjects_grid(result: Availability) -> Grid:
-    rows = []
-    for subject in result.availability.rows():
-        year_p90, outages = subject["year_p90_minutes"], subject["outages_per_year"]
-        durations_s = subject["outage_p50_s"], subject["outage_p99_s"]
-        sampled = dict.fromkeys(format_downtime(subject[f"sampled_{end}_minutes"]) for end in ("low", "high"))
-        rows.append(
-            row(
-                _name(subject),
-                format_downtime(subject["down_minutes"]),
-                "–" if subject["method"] == EXACT else " to ".join(sampled),
-                "–" if year_p90 is None else format_downtime(year_p90),
-                "–" if outages is None else _frequency(outages),
-                *("–" if seconds is None else approximate_duration(seconds) for seconds in durations_s),
-            )
-        )
-    columns = (
-        *headings(AVAILABILITY, "subject", "down_minutes"),
-        Heading("95% interval of the downtime", numeric=True),
-        *headings(AVAILABILITY, "year_p90_minutes", "outages_per_year", "outage_p50_s", "outage_p99_s"),
+    return draw_table(
+        result.availability,
+        "Downtime and outages",
+        ("subject", _name),
+        ("down_minutes", lambda subject: format_downtime(subject.down_minutes)),
+        (Heading("95% interval of the downtime", numeric=True), _format_interval),
+        ("year_p90_minutes", lambda subject: _format_known(subject.year_p90_minutes, format_downtime)),
+        ("outages_per_year", lambda subject: _format_known(subject.outages_per_year, _frequency)),
+        ("outage_p50_s", lambda subject: _format_known(subject.outage_p50_s, approximate_duration)),
+        ("outage_p99_s", lambda subject: _format_known(subject.outage_p99_s, approximate_duration)),
     )
-    return Grid(name=AVAILABILITY.name, title="Downtime and outages", columns=columns, rows=tuple(rows))
+
+
+def _format_known(value: float | None, format_number: Callable[[float], str]) -> str:
+    return "–" if value is None else format_number(value)
+
+
+def _format_interval(subject: AvailabilityRow) -> str:
+    ends = dict.fromkeys(map(format_downtime, (subject.sampled_low_minutes, subject.sampled_high_minutes)))
+    return "–" if subject.method == EXACT else " to ".join(ends)
 
 
 def _frequency(per_year: float) -> str:
@@ -422,35 +419,38 @@ def _frequency(per_year: float) -> str:
 
 
 def _causes_grid(result: Availability) -> Grid:
-    cut_sets = (cut_set for cut_set in _top_of_each(result.cut_sets.rows(), MAX_CAUSES) if cut_set["kind"] != PRODUCT)
-    return Grid(
-        name=CUT_SETS.name,
-        title="Top causes by subject",
-        columns=headings(CUT_SETS, "subject", "parts", "down_minutes", "share_percent"),
-        rows=tuple(row(_name(cut_set), *_cut_set_cells(cut_set)) for cut_set in cut_sets),
+    return draw_table(
+        result.cut_sets,
+        "Top causes by subject",
+        ("subject", _name),
+        "parts",
+        ("down_minutes", _format_cut_set_downtime),
+        ("share_percent", _share),
+        rows=(cut_set for cut_set in _top_of_each(result.cut_sets.records(), MAX_CAUSES) if cut_set.kind != PRODUCT),
     )
 
 
 def _importance_grid(result: Availability) -> Grid:
     """Tabulate the Birnbaum and Fussell-Vesely importance of components for the overall availability."""
-    return Grid(
-        name=IMPORTANCE.name,
-        title="Overall importance of components",
+    return draw_table(
+        result.importance,
+        "Overall importance of components",
+        "part",
+        ("birnbaum", lambda part: f"{part.birnbaum:.2g}"),
+        ("fussell_vesely", lambda part: f"{part.fussell_vesely:.2g}"),
+        rows=_overall_rows(result.importance.records())[:MAX_CUT_SETS],
         legend="The JSON table importance has every subject.",
-        columns=headings(IMPORTANCE, "part", "birnbaum", "fussell_vesely"),
-        rows=tuple(
-            row(part["part"], f"{part['birnbaum']:.2g}", f"{part['fussell_vesely']:.2g}")
-            for part in _overall_rows(result.importance.rows())[:MAX_CUT_SETS]
-        ),
     )
 
 
 def _recovery_grid(result: Availability) -> Grid:
     rows = []
-    for (kind, recovery), group in groupby(result.recovery_times.rows(), key=itemgetter("kind", "back")):
+    for (kind, recovery), group in groupby(
+        result.recovery_times.records(), key=lambda workload: (workload.kind, workload.back)
+    ):
         workloads = list(group)
-        durations_s = [workload[end] for workload in workloads for end in ("shortest_s", "longest_s")]
-        names = list_whole_names([workload["workload"] for workload in workloads], 55)
+        durations_s = [time_s for workload in workloads for time_s in (workload.shortest_s, workload.longest_s)]
+        names = list_whole_names([workload.workload for workload in workloads], 55)
         rows.append(row(kind, RECOVERY[recovery], approximate_range(durations_s), names))
     return Grid(
         name=RECOVERIES.name,
@@ -462,31 +462,30 @@ def _recovery_grid(result: Availability) -> Grid:
 
 
 def _rates_grid(result: Availability) -> Grid:
-    rows = []
-    for rate in result.failure_rates.rows():
-        if rate["parts"]:
-            repair = "-".join(dict.fromkeys(human_duration(rate[f"{end}_repair_s"]) for end in ("shortest", "longest")))
-            mtbf, origin = human_duration(rate["mtbf_s"]), RATE_ORIGINS[rate["origin"]]
-            rows.append(row(rate["kind"], str(rate["parts"]), mtbf, repair, origin, rate["source"]))
-    columns = (
-        *headings(FAILURE_RATES, "kind", "parts", "mtbf_s"),
-        Heading("Time to repair", numeric=True),
-        *headings(FAILURE_RATES, "origin", "source"),
+    def format_repair(rate: FailureRateRow) -> str:
+        return "-".join(dict.fromkeys(map(human_duration, (rate.shortest_repair_s, rate.longest_repair_s))))
+
+    return draw_table(
+        result.failure_rates.keep(lambda rate: rate.parts > 0),
+        "Failure rates",
+        "kind",
+        "parts",
+        ("mtbf_s", lambda rate: human_duration(rate.mtbf_s)),
+        (Heading("Time to repair", numeric=True), format_repair),
+        ("origin", lambda rate: RATE_ORIGINS[rate.origin]),
+        "source",
     )
-    return Grid(name=FAILURE_RATES.name, title="Failure rates", columns=columns, rows=tuple(rows))
 
 
 def _commands_grid(result: Availability) -> Grid:
-    rows = []
-    for cut_set in _overall_rows(result.cut_sets.rows()):
-        if cut_set["scenario"]:
-            print_scenario = ["gxsim", "availability", "--scenario-of", cut_set["parts"], *result.options]
-            rows.append(row(cut_set["parts"], cut_set["command"] or shlex.join(print_scenario)))
-    return Grid(
-        name=CUT_SETS.name,
-        title="Commands that simulate the top causes",
+    def format_command(cut_set: CutSetRow) -> str:
+        return cut_set.command or shlex.join(["gxsim", "availability", "--scenario-of", cut_set.parts, *result.options])
+
+    return draw_table(
+        result.cut_sets.keep(lambda cut_set: cut_set.kind == PRODUCT and bool(cut_set.scenario)),
+        "Commands that simulate the top causes",
+        "parts",
+        ("command", format_command),
         legend="--scenario-of prints a Scenario for gxsim run.",
-        columns=headings(CUT_SETS, "parts", "command"),
-        rows=tuple(rows),
         records_below=2 * LINE_WIDTH,
     )

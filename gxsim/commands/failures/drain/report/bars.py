@@ -1,11 +1,10 @@
 """A bar for each node of a drain."""
 
 import math
-from collections.abc import Mapping, Sequence
-from typing import Any
+from collections.abc import Sequence
 
-from gxsim.analysis.drain.drain_plan import DrainPlan
-from gxsim.analysis.drain.upgrade_plan import UpgradePlan
+from gxsim.analysis.drain.drain_plan import DrainPlan, DrainRow
+from gxsim.analysis.drain.upgrade_plan import UpgradePlan, UpgradeRow
 from gxsim.analysis.outage.impact import Impact
 from gxsim.commands.failures.drain.report.drain_outages import affected_name
 from gxsim.model.base.notes import UNKNOWN
@@ -23,10 +22,10 @@ REST = Key("reboot or new node", "whole")
 
 def draw_drains(plan: DrainPlan | UpgradePlan, canvas: Canvas) -> None:
     """Draw when each node is drained, in the order of the plan, and below that what goes down."""
-    nodes = [*plan.nodes.rows()]
-    last_s = max((node[name] or 0.0 for node in nodes for name in ("starts_s", "ends_s")), default=0.0)
+    nodes = plan.nodes.records()
+    last_s = max((time_s or 0.0 for node in nodes for time_s in (node.starts_s, node.ends_s)), default=0.0)
     rows = [
-        _upgrade_row(node) if isinstance(plan, UpgradePlan) else _drain_row(node, 1.25 * last_s or 60) for node in nodes
+        _upgrade_row(node) if isinstance(node, UpgradeRow) else _drain_row(node, 1.25 * last_s or 60) for node in nodes
     ]
     if plan.assumed or plan.is_drawn:
         canvas.notes.append("Showing one run. Pod start and stop times vary; the nodes table has the ranges.")
@@ -48,7 +47,7 @@ def draw_drains(plan: DrainPlan | UpgradePlan, canvas: Canvas) -> None:
         draw_rows(canvas, panels[1], outage_rows, f"downtime ({unit})", unit=unit_s)
         canvas.set_panel_title(panels[0], _describe_drains(rows))
         canvas.set_panel_title(panels[1], _describe_outages(outages))
-        if isinstance(plan, UpgradePlan) and any(node["blocked"] for node in nodes):
+        if isinstance(plan, UpgradePlan) and any(node.blocked for node in plan.nodes.records()):
             canvas.notes.append("Add the time for which a drain is blocked to the downtime that it causes.")
         if all(impact.is_permanent for impact in shown):
             panels[1].set(xticks=[], xlabel="downtime")
@@ -91,24 +90,24 @@ def _merge_rows(rows: list[BarRow]) -> BarRow:
     return BarRow(f"{rows[0].label} and {len(rows) - 1} more", bars, text)
 
 
-def _drain_row(node: Mapping[str, Any], open_end_s: float) -> BarRow:
+def _drain_row(node: DrainRow, open_end_s: float) -> BarRow:
     """Build the bar for the drain of *node*. A blocked drain extends to *open_end_s*."""
-    start_s, end_s = node["starts_s"], node["ends_s"]
+    start_s, end_s = node.starts_s, node.ends_s
     if start_s is None:
-        return BarRow(node["node"], (), "not started")
+        return BarRow(node.node, (), "not started")
     if end_s is None:
-        return BarRow(node["node"], [Bar(start_s, open_end_s, BLOCKED, is_open=True)], "blocked")
-    text = f"{human_duration(end_s - start_s)}, {counted(node['evicted'], 'pod')} evicted"
-    return BarRow(node["node"], [Bar(start_s, end_s, DRAIN)], text)
+        return BarRow(node.node, [Bar(start_s, open_end_s, BLOCKED, is_open=True)], "blocked")
+    text = f"{human_duration(end_s - start_s)}, {counted(node.evicted, 'pod')} evicted"
+    return BarRow(node.node, [Bar(start_s, end_s, DRAIN)], text)
 
 
-def _upgrade_row(node: Mapping[str, Any]) -> BarRow:
-    start_s, drain_s, end_s = node["starts_s"], node["drain_s"], node["ends_s"]
+def _upgrade_row(node: UpgradeRow) -> BarRow:
+    start_s, drain_s, end_s = node.starts_s, node.drain_s, node.ends_s
     if start_s is None or end_s is None:
-        return BarRow(node["node"], (), node["outcome"] or "not upgraded")
-    if node["blocked"] or drain_s is None:
-        return BarRow(node["node"], [Bar(start_s, end_s, BLOCKED)], "blocked (wait not shown)")
+        return BarRow(node.node, (), node.outcome or "not upgraded")
+    if node.blocked or drain_s is None:
+        return BarRow(node.node, [Bar(start_s, end_s, BLOCKED)], "blocked (wait not shown)")
     text = f"drain {human_duration(drain_s)}"
-    if node["outcome"] == REPLACED:  # the new node starts first
-        return BarRow(node["node"], [Bar(start_s, end_s - drain_s, REST), Bar(end_s - drain_s, end_s, DRAIN)], text)
-    return BarRow(node["node"], [Bar(start_s + drain_s, end_s, REST), Bar(start_s, start_s + drain_s, DRAIN)], text)
+    if node.outcome == REPLACED:  # the new node starts first
+        return BarRow(node.node, [Bar(start_s, end_s - drain_s, REST), Bar(end_s - drain_s, end_s, DRAIN)], text)
+    return BarRow(node.node, [Bar(start_s + drain_s, end_s, REST), Bar(start_s, start_s + drain_s, DRAIN)], text)

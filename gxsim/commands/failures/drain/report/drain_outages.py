@@ -1,9 +1,7 @@
 """The impacts that a drain or an upgrade shows, and when each ends."""
 
 import math
-from collections.abc import Mapping
 from dataclasses import replace
-from typing import Any
 
 from gxsim.analysis.drain.blockers import (
     LOST_VOTER,
@@ -38,7 +36,7 @@ from gxsim.simulation.reasons import Cause
 from gxsim.simulation.results.node_pools import uncertain_workloads
 
 Plan = DrainPlan | UpgradePlan
-Row = Mapping[str, Any]
+
 
 UNTIL = {UNCORDON: "until uncordon", NOT_ON_UNCORDON: "even after uncordon", NEVER: "permanently"}
 WHILE_BLOCKED = "plus the time that the drain is blocked"
@@ -47,7 +45,7 @@ WHILE_BLOCKED = "plus the time that the drain is blocked"
 def has_unknown_recovery(plan: Plan, service: str) -> bool:
     """Return True if a pod of *service* may come back through an owner or a node pool that is not simulated."""
     pods = plan.affected_pods.endpoints.get(service, ())
-    if any(row["cause"] == Cause.UNSIMULATED_OWNER and row["pod"] in pods for row in plan.obstacles.rows()):
+    if any(row.cause == Cause.UNSIMULATED_OWNER and row.pod in pods for row in plan.obstacles.records()):
         return True
     workloads = map(plan.affected_pods.workloads.get, pods)
     return not uncertain_workloads(plan.pool_refusals).isdisjoint(workloads)
@@ -64,8 +62,8 @@ def outage_end(plan: Plan, service: str = "") -> str:
         return "until repair"
     if service and service_vertex(service) in plan.still_refused:
         return UNTIL[NOT_ON_UNCORDON]
-    ends = dict(zip(plan.services.columns["service"], plan.services.columns["until"], strict=True))
-    loses_voters = LOST_VOTER in plan.obstacles.columns["cause"]
+    ends = {row.service: row.until for row in plan.services.records()}
+    loses_voters = any(obstacle.cause == LOST_VOTER for obstacle in plan.obstacles.records())
     lacks_quorum = any(group.downtime.is_permanent for group in plan.observed.quorums)
     needs_voters = ends.get(service) == UNCORDON and loses_voters and lacks_quorum
     if ends.get(service) and not needs_voters:
@@ -102,7 +100,7 @@ class DrainWording:
     def __init__(self, plan: Plan, judge: Judge):
         self._plan, self._mechanisms = plan, MechanismFinder(judge, FailureSite())
         self.impacts, self._state = list_notable_impacts(plan), judge.classifier.state
-        self._blocking_pods = {obstacle["pod"] for obstacle in plan.obstacles.rows() if obstacle["blocks"]}
+        self._blocking_pods = {obstacle.pod for obstacle in plan.obstacles.records() if obstacle.blocks}
 
     def describe(self, impact: Impact) -> ImpactRow:
         """Word *impact*, with what ends it if it outlasts the drain."""

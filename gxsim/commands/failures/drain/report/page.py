@@ -4,10 +4,11 @@ import math
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from gxsim.analysis.base.fix_table import Fix
-from gxsim.analysis.drain.upgrade_plan import UpgradePlan
+from gxsim.analysis.drain.drain_plan import DrainRow
+from gxsim.analysis.drain.upgrade_plan import UpgradePlan, UpgradeRow
 from gxsim.analysis.outage.find_impacts import is_race
 from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.targets.applications import Application
@@ -138,7 +139,7 @@ def _locate_cause(plan: Plan, cause: RootCause) -> BranchStart:
         downtimes = [service.downtime for service in plan.observed.services if service.name in names]
         downtimes += [group.downtime for group in plan.observed.quorums if group.name in names]
         nodes += [node for downtime in downtimes for node in downtime.all_nodes]
-    planned = plan.nodes.columns["node"]
+    planned = [node.node for node in plan.nodes.records()]
     nodes = [node for node in planned if node in nodes or len(planned) == 1]
     if not nodes:
         return BranchStart(counted(len(planned), "node"), "are drained")
@@ -159,10 +160,10 @@ def build_timeline(plan: Plan) -> DrainTimeline:
         if impact.obstacle and impact.obstacle.blocks and impact.obstacle.pod:
             blockers[impact.obstacle.node][name_in(impact.name)] = None
     rows = []
-    for node in plan.nodes.rows():
-        names = list(blockers[node["node"]])
+    for node in plan.nodes.records():
+        names = list(blockers[node.node])
         blocked = f"blocked by {listed(names, 2)}" if names else "blocked"
-        rows.append(_upgrade_row(node, blocked) if isinstance(plan, UpgradePlan) else _drain_row(node, blocked))
+        rows.append(_upgrade_row(node, blocked) if isinstance(node, UpgradeRow) else _drain_row(node, blocked))
     spans = [span for row in rows for span in row.spans]
     length_s = max([1.0, *(span.end_s for span in spans)])
     step_s = next((step_s for step_s in TICK_STEPS_S if length_s < MAX_TICKS * step_s), length_s)
@@ -172,25 +173,25 @@ def build_timeline(plan: Plan) -> DrainTimeline:
     return DrainTimeline(rows, length_s, [(time_s, duration(time_s)) for time_s in times_s], legend)
 
 
-def _drain_row(node: Mapping[str, Any], blocked: str) -> NodeRow:
-    start_s, end_s = node["starts_s"], node["ends_s"]
+def _drain_row(node: DrainRow, blocked: str) -> NodeRow:
+    start_s, end_s = node.starts_s, node.ends_s
     if start_s is None:
-        return NodeRow(node["node"], (), "not started")
+        return NodeRow(node.node, (), "not started")
     if end_s is None:
-        return NodeRow(node["node"], [DrainSpan(BLOCKED, start_s, start_s)], blocked)
-    text = f"evicts {counted(node['evicted'], 'pod')} in {duration(end_s - start_s)}"
-    return NodeRow(node["node"], [DrainSpan(DRAIN, start_s, end_s)], text)
+        return NodeRow(node.node, [DrainSpan(BLOCKED, start_s, start_s)], blocked)
+    text = f"evicts {counted(node.evicted, 'pod')} in {duration(end_s - start_s)}"
+    return NodeRow(node.node, [DrainSpan(DRAIN, start_s, end_s)], text)
 
 
-def _upgrade_row(node: Mapping[str, Any], blocked: str) -> NodeRow:
-    start_s, drain_s, end_s = node["starts_s"], node["drain_s"], node["ends_s"]
+def _upgrade_row(node: UpgradeRow, blocked: str) -> NodeRow:
+    start_s, drain_s, end_s = node.starts_s, node.drain_s, node.ends_s
     if start_s is None or end_s is None:
-        return NodeRow(node["node"], (), node["outcome"] or "not upgraded")
+        return NodeRow(node.node, (), node.outcome or "not upgraded")
     kind, text = DRAIN, f"drains in {duration(drain_s or 0.0)}"
-    if node["blocked"] or drain_s is None:
+    if node.blocked or drain_s is None:
         kind, text, drain_s = BLOCKED, blocked, 0.0
-    if node["outcome"] == REPLACED:  # the new node starts first
+    if node.outcome == REPLACED:  # the new node starts first
         spans = [DrainSpan(NEW_NODE, start_s, end_s - drain_s), DrainSpan(kind, end_s - drain_s, end_s)]
     else:
         spans = [DrainSpan(REBOOT, start_s + drain_s, end_s), DrainSpan(kind, start_s, start_s + drain_s)]
-    return NodeRow(node["node"], spans, text)
+    return NodeRow(node.node, spans, text)

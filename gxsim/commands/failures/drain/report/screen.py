@@ -3,7 +3,7 @@
 import shlex
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
-from functools import partial
+from functools import partial, reduce
 from typing import Any
 
 from gxsim.analysis.base.fix_table import list_fixes
@@ -11,9 +11,10 @@ from gxsim.analysis.base.short_node_names import find_short_names
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.drain.blockers import NO_API_SERVER, NODE_DOWN, PREEMPTED
 from gxsim.analysis.drain.drain_plan import DrainPlan
-from gxsim.analysis.drain.upgrade_plan import NOT_READY, UpgradePlan
+from gxsim.analysis.drain.ranges import max_duration_s
+from gxsim.analysis.drain.upgrade_plan import NOT_READY, UpgradePlan, UpgradeRow
 from gxsim.analysis.outage.impact import worst_verdict
-from gxsim.analysis.outage.races import find_blocked_share, races_in_namespace
+from gxsim.analysis.outage.races import RaceRow, find_blocked_share, races_in_namespace
 from gxsim.analysis.targets.judge import Judge
 from gxsim.analysis.targets.severe_harm import SevereHarm
 from gxsim.analysis.targets.stakes import Urgency
@@ -81,7 +82,7 @@ def drain_answer(
     """
     namespace = namespace or plan.namespace
     plan = replace(plan, namespace=namespace)
-    names = _shorten(plan, plan.nodes.columns["node"])
+    names = _shorten(plan, [node.node for node in plan.nodes.records()])
     subject = f"Draining {names[0]}" if len(names) == 1 else f"Draining {len(names)} nodes"
     if len(names) == 2:
         subject = first_that_fits(f"Draining {listed(names)}", subject, max_length=48)
@@ -117,7 +118,7 @@ def upgrade_answer(
     headline = _headline(_name_upgrade(plan), plan, risks.all)
     if sealed := [str(store.workload) for store in plan.sealed_stores if store.is_certain]:
         headline += f" Somebody must unseal each restarted pod of {listed(sealed, 2)}."
-    if set(plan.nodes.columns["outcome"]) == {NOT_READY}:
+    if {node.outcome for node in plan.nodes.records()} == {NOT_READY}:
         headline = "No node is Ready, so none can be drained."
     stops, length, quorum = list(_describe_stops(plan)), list(_describe_upgrade_time(plan)), _quorum_summary(plan)
     fields = {name: getattr(plan, name) for name in (*RUN_FIELDS, "keeps_quorum", "surge", "away_s")}
@@ -146,7 +147,7 @@ def _name_upgrade(plan: UpgradePlan) -> str:
 
 
 def _name_nodes(plan: Plan) -> str:
-    names = plan.nodes.columns["node"]
+    names = [node.node for node in plan.nodes.records()]
     if plan.pool:
         return describe_node_set(NodeSetKind.POOL, plan.pool, len(names))
     return _shorten(plan, names)[0] if len(names) == 1 else counted(len(names), "node")
@@ -228,7 +229,7 @@ def _describe_other_namespaces(plan: Plan) -> Iterator[str]:
         yield f"Outside {plan.namespace}, the drain does severe harm to {listed(names, 3)}."
 
 
-def _races(plan: Plan, namespace: str) -> Table:
+def _races(plan: Plan, namespace: str) -> Table[RaceRow]:
     """Return the outcomes in *namespace* that depend on scheduling order."""
     return races_in_namespace(plan.races, namespace)
 
@@ -323,7 +324,7 @@ def _blockage(plan: Plan, risks: Sequence[Risk]) -> str:
     """Say why or how often *plan* does not finish, as a phrase such as "is blocked in 2 of 5 runs"."""
     if plan.done_runs:
         return f"is blocked in {plan.runs - plan.done_runs} of {plan.runs} runs"
-    causes = {obstacle["cause"] for obstacle in plan.obstacles.rows() if obstacle["blocks"]}
+    causes = {obstacle.cause for obstacle in plan.obstacles.records() if obstacle.blocks}
     share = find_blocked_share(plan.races)
     orders = f" in {share.affected} of {share.orders} scheduling orders" if share else ""
     if Cause.PDB in causes and (names := _list_blockers(risks))[1:]:  # an operator's PDB may stand for its own rule
@@ -349,7 +350,7 @@ def _total_time(plan: Plan) -> str:
 
 
 def _drain_facts(plan: DrainPlan) -> Iterator[str]:
-    names = plan.nodes.columns["node"]
+    names = [node.node for node in plan.nodes.records()]
     if len(names) > 1:
         yield Essential(f"Drain order, with all cordoned first: {join_nodes(_shorten(plan, names), 60)}.")
     if plan.helped_s is not None:
@@ -361,7 +362,7 @@ def _drain_facts(plan: DrainPlan) -> Iterator[str]:
 
 
 def _describe_endangered_nodes(plan: DrainPlan) -> Iterator[str]:
-    if len(plan.nodes) > 1 and (blocked := [node["node"] for node in plan.nodes.rows() if node["ends_s"] is None]):
+    if len(plan.nodes) > 1 and (blocked := [node.node for node in plan.nodes.records() if node.ends_s is None]):
         yield f"The drain does not finish on {join_nodes(_shorten(plan, blocked), 64)}."
     if plan.only_control_plane_node:
         node = join_nodes(_shorten(plan, [plan.only_control_plane_node]), 32)
@@ -386,35 +387,35 @@ def _choose_next_step(plan: Plan) -> NextStep | None:
 
 def _describe_stops(plan: UpgradePlan) -> Iterator[str]:
     """Yield sentences on the nodes at which the upgrade stops."""
-    nodes = [node for node in plan.nodes.rows() if node["outcome"] != NOT_READY]
-    stops = [node for node in nodes if node["blocked"] or node["ends_s"] is None]
+    nodes = [node for node in plan.nodes.records() if node.outcome != NOT_READY]
+    stops = [node for node in nodes if node.blocked or node.ends_s is None]
     if stops:
-        first, reason = stops[0], STOP_REASONS.get(stops[0]["outcome"], "an eviction is blocked")
-        if first["blocked"] and first["provider"]:
-            reason = f"{first['provider']} gives up on a drain after {duration(first['timeout_s'])}"
+        first, reason = stops[0], STOP_REASONS.get(stops[0].outcome, "an eviction is blocked")
+        if first.blocked and first.provider:
+            reason = f"{first.provider} gives up on a drain after {duration(first.timeout_s)}"
         again = f" and at {counted(len(stops) - 1, 'later node')}" if stops[1:] else ""
         yield Sentence(
             "The drain stops at ",
-            NamedNode(first["node"]),
+            NamedNode(first.node),
             f" (node {nodes.index(first) + 1} of {len(nodes)}){again}: {reason}.",
         )
-    if forced := [node for node in nodes if node["forced"]]:
+    if forced := [node for node in nodes if node.forced]:
         names, wait = (
-            join_nodes(_shorten(plan, [node["node"] for node in forced]), 40),
-            duration(forced[0]["timeout_s"]),
+            join_nodes(_shorten(plan, [node.node for node in forced]), 40),
+            duration(forced[0].timeout_s),
         )
-        yield f"{forced[0]['provider']} waits {wait} for {names}, and then ignores PDBs."
+        yield f"{forced[0].provider} waits {wait} for {names}, and then ignores PDBs."
 
 
 def _describe_upgrade_time(plan: UpgradePlan) -> Iterator[str]:
-    nodes = [node for node in plan.nodes.rows() if node["outcome"] != NOT_READY]
-    if not nodes or any(node["ends_s"] is None for node in nodes):
+    nodes = [node for node in plan.nodes.records() if node.outcome != NOT_READY]
+    if not nodes or any(node.ends_s is None for node in nodes):
         return
-    slowest_s = [node["slowest_ends_s"] for node in nodes]
-    times_s = [max(node["fastest_ends_s"] for node in nodes), None if None in slowest_s else max(slowest_s)]
+    fastest_s = reduce(max_duration_s, (node.fastest_ends_s for node in nodes))
+    times_s = [fastest_s, reduce(max_duration_s, (node.slowest_ends_s for node in nodes))]
     action = "replacing" if plan.surge else "draining and rebooting"
     pace = f"{plan.surge} at a time" if plan.surge > 1 else "one at a time"
-    subject = f"Once unblocked, {action}" if any(node["blocked"] for node in nodes) else action.capitalize()
+    subject = f"Once unblocked, {action}" if any(node.blocked for node in nodes) else action.capitalize()
     yield f"{subject} {counted(len(nodes), 'node')} takes {time_range(times_s)}, {pace}."
 
 
@@ -438,9 +439,9 @@ def _with_dns(fact: str, plan: Plan) -> str:
 
 def _list_unchecked(plan: Plan) -> Iterator[str]:
     if isinstance(plan, UpgradePlan):
-        if skipped := [node["node"] for node in plan.nodes.rows() if node["outcome"] == NOT_READY]:
+        if skipped := [node.node for node in plan.nodes.records() if node.outcome == NOT_READY]:
             yield f"Not Ready, so skipped: {join_nodes(_shorten(plan, skipped), 60)}."
-        if plan.runs == 1 and not len(plan.races) and PREEMPTED in plan.obstacles.columns["cause"]:
+        if plan.runs == 1 and not len(plan.races) and any(row.cause == PREEMPTED for row in plan.obstacles.records()):
             yield Sentence("Which pods are preempted may vary; use ", Option("--runs", "24"), ".")
     unprobed = [impact.name for impact in plan.unprobed_starts if not (impact.dependency or impact.is_background)]
     if unprobed and plan.done_runs and not (plan.assessment and plan.assessment.fails):
@@ -463,7 +464,9 @@ def _list_assumed(plan: Plan) -> Iterator[str]:
 def _describe_slow_drain(plan: Plan) -> str:
     """Name the first node whose drain times out only with the slowest pod timings."""
     late = [
-        node["node"] for node in plan.nodes.rows() if node.get("slowest_blocked") or node["slowest_drain_s"] is None
+        node.node
+        for node in plan.nodes.records()
+        if (isinstance(node, UpgradeRow) and node.slowest_blocked) or node.slowest_drain_s is None
     ]
     drain = Sentence("the drain of ", NamedNode(late[0])) if late else "a drain"
     return Sentence("If pods take their whole grace period to stop, or start slowly, ", drain, " times out.")

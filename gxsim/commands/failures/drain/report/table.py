@@ -6,14 +6,15 @@ from collections.abc import Iterator
 
 from gxsim.analysis.drain.blockers import OBSTACLES
 from gxsim.analysis.drain.downtime import DowntimeRange
-from gxsim.analysis.drain.drain_plan import DRAINS, INTERRUPTED, DrainPlan
-from gxsim.analysis.drain.evictions import EVICTIONS, NEW_NODE, NOT_READY
+from gxsim.analysis.drain.drain_plan import DrainPlan, DrainRow
+from gxsim.analysis.drain.evictions import NEW_NODE, NOT_READY, EvictionRow
 from gxsim.analysis.drain.outages import QUORUMS, SERVICES_AWAY
-from gxsim.analysis.drain.upgrade_plan import UPGRADES, UpgradePlan
-from gxsim.commands.failures.drain.report.drain_outages import UNTIL, Plan, Row
+from gxsim.analysis.drain.upgrade_plan import UpgradePlan, UpgradeRow
+from gxsim.commands.failures.drain.report.drain_outages import UNTIL, Plan
 from gxsim.report.common.ranges import grid_of_ranges
-from gxsim.report.text.formatting import duration, listed, time_range
+from gxsim.report.text.formatting import listed, time_range
 from gxsim.report.text.grid import Cell, Grid, Heading, headings, row
+from gxsim.report.text.table_drawing import draw_table
 from gxsim.util.sentences import Code, Sentence
 
 ROLES = {"server": "control plane", "worker": "worker"}
@@ -34,53 +35,42 @@ def _first_run_legend(plan: Plan) -> str:
 
 
 def _drains_grid(plan: DrainPlan) -> Grid:
-    rows = tuple(
-        row(
-            node["node"],
-            str(node["evicted"]),
-            str(node["with_local_data"]),
-            Cell(
-                time_range([node["fastest_drain_s"], node["slowest_drain_s"]]), "bad" if node["ends_s"] is None else ""
-            ),
-        )
-        for node in plan.nodes.rows()
-    )
-    columns = (
-        *headings(DRAINS, "node", "evicted", "with_local_data"),
-        Heading("Drain time", True, keep_if_constant=True),
-    )
-    return Grid(name=DRAINS.name, title="Drain order", legend=_first_run_legend(plan), columns=columns, rows=rows)
+    drain_time = Heading("Drain time", True, keep_if_constant=True), _drain_time_cell
+    legend = _first_run_legend(plan)
+    return draw_table(plan.nodes, "Drain order", "node", "evicted", "with_local_data", drain_time, legend=legend)
+
+
+def _drain_time_cell(node: DrainRow) -> Cell:
+    return Cell(time_range([node.fastest_drain_s, node.slowest_drain_s]), "bad" if node.ends_s is None else "")
 
 
 def upgrades_grid(plan: UpgradePlan) -> Grid:
     """Tabulate the nodes in the order of the upgrade."""
-    rows = tuple(
-        row(
-            node["node"],
-            ROLES[node["role"]],
-            str(node["evicted"]),
-            time_range([node["fastest_drain_s"], node["slowest_drain_s"]]),
-            time_range([node["fastest_ends_s"], node["slowest_ends_s"]]),
-            _outcome_cell(node),
-        )
-        for node in plan.nodes.rows()
+    is_blocked = any(node.blocked for node in plan.nodes.records())
+    return draw_table(
+        plan.nodes,
+        "Upgrade order",
+        "node",
+        ("role", lambda node: ROLES[node.role]),
+        "evicted",
+        ("drain_s", lambda node: time_range([node.fastest_drain_s, node.slowest_drain_s])),
+        ("ends_s", lambda node: time_range([node.fastest_ends_s, node.slowest_ends_s])),
+        ("outcome", _outcome_cell),
+        legend="Times leave out the wait for blocked drains." if is_blocked else "",
     )
-    columns = headings(UPGRADES, "node", "role", "evicted", "drain_s", "ends_s", "outcome")
-    legend = "Times leave out the wait for blocked drains." if any(plan.nodes.columns["blocked"]) else ""
-    return Grid(name=UPGRADES.name, title="Upgrade order", legend=legend, columns=columns, rows=rows)
 
 
-def _outcome_cell(node: Row) -> Cell:
-    text = f"blocked, then {node['outcome']}" if node["blocked"] else node["outcome"]
-    if node["stays_cordoned"]:
+def _outcome_cell(node: UpgradeRow) -> Cell:
+    text = f"blocked, then {node.outcome}" if node.blocked else node.outcome
+    if node.stays_cordoned:
         text += ", stays cordoned"
-    return Cell(text, "bad" if node["blocked"] or node["ends_s"] is None else "")
+    return Cell(text, "bad" if node.blocked or node.ends_s is None else "")
 
 
 def _obstacles_grid(plan: Plan) -> Grid:
     groups = defaultdict(list)
-    for obstacle in sorted(plan.obstacles.rows(), key=lambda obstacle: not obstacle["blocks"]):
-        groups[obstacle["blocks"], obstacle["node"], obstacle["why"]].append(obstacle["pod"])
+    for obstacle in sorted(plan.obstacles.records(), key=lambda obstacle: not obstacle.blocks):
+        groups[obstacle.blocks, obstacle.node, str(obstacle.why)].append(obstacle.pod)
     rows = tuple(
         row(", ".join(pods) or "–", node, Cell("yes", "bad") if blocks else "no", why)
         for (blocks, node, why), pods in groups.items()
@@ -131,33 +121,34 @@ def _quorums_grid(plan: Plan) -> Grid:
 
 
 def _earlier_recovery_grid(plan: DrainPlan) -> Grid:
-    rows = tuple(row(service["service"], service["earlier"]) for service in plan.services.rows() if service["earlier"])
-    columns = (Heading("Service"), Heading("Note", keep_if_constant=True))
-    return Grid(name=INTERRUPTED.name, title="Services that may recover earlier", columns=columns, rows=rows)
+    return draw_table(
+        plan.services.keep(lambda service: bool(service.earlier)),
+        "Services that may recover earlier",
+        (Heading("Service"), lambda service: service.service),
+        (Heading("Note", keep_if_constant=True), lambda service: service.earlier),
+    )
 
 
 def _evictions_grid(plan: DrainPlan) -> Grid:
-    rows = tuple(
-        row(
-            pod["pod"],
-            duration(pod["evicted_s"]),
-            Cell(pod["successor_node"]) if pod["successor_node"] else Cell(pod["outcome"], "warn"),
-            _unavailability_cell(pod),
-        )
-        for pod in plan.pods.rows()
+    return draw_table(
+        plan.pods,
+        "Evicted pods",
+        "pod",
+        "evicted_s",
+        ("successor_node", lambda pod: pod.successor_node or Cell(pod.outcome, "warn")),
+        ("without_s", _unavailability_cell),
+        legend=_first_run_legend(plan),
     )
-    columns = headings(EVICTIONS, "pod", "evicted_s", "successor_node", "without_s")
-    return Grid(name=EVICTIONS.name, title="Evicted pods", legend=_first_run_legend(plan), columns=columns, rows=rows)
 
 
-def _unavailability_cell(pod: Row) -> Cell:
-    if pod["outcome"] == NOT_READY:
+def _unavailability_cell(pod: EvictionRow) -> Cell:
+    if pod.outcome == NOT_READY:
         return Cell(NOT_READY, "quiet")
-    if pod["until"]:
-        return Cell("until its node starts" if pod["cause"] == NEW_NODE else UNTIL[pod["until"]], "warn")
-    if pod["fastest_without_s"] in (None, math.inf):
+    if pod.until:
+        return Cell("until its node starts" if pod.cause == NEW_NODE else UNTIL[pod.until], "warn")
+    if pod.fastest_without_s in (None, math.inf):
         return Cell("–")
-    return Cell(time_range([pod["fastest_without_s"], pod["slowest_without_s"]]))
+    return Cell(time_range([pod.fastest_without_s, pod.slowest_without_s]))
 
 
 def _commands_grid(plan: DrainPlan) -> Grid:

@@ -53,9 +53,8 @@ def course_of_loss(answer: LossAnswer) -> Course:
     """Collect the endpoint counts over time of the Services and workloads that the failure affects, for a chart."""
     health = answer.health
     alone = workloads_without_service(health.timeline.state)
-    names = {*(row.service for row in answer.services.records()), *answer.workloads.columns["workload"]} - {
-        *answer.anyway
-    }
+    names = {row.service for row in answer.services.records()} | {row.workload for row in answer.workloads.records()}
+    names -= {*answer.anyway}
     series = [series_since(item, answer.lost_s) for item in (*health.services, *ready_series(health.timeline, alone))]
     moments: dict[str, list[float | None]] = {
         "detected": [node.noticed_s for node in answer.node_losses.records()],

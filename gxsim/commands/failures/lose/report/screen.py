@@ -4,7 +4,6 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from functools import partial
 from itertools import islice, pairwise
-from typing import Any
 
 from gxsim.analysis.base.fix_table import Fix, Label, list_fixes
 from gxsim.analysis.base.verdict import Verdict
@@ -66,6 +65,7 @@ from gxsim.simulation.reasons import brief_text
 from gxsim.simulation.results.ranges import DURATION
 from gxsim.util.sentences import Option, Sentence, gxsim_command, parse_command
 from gxsim.util.units import duration_argument, human_bytes, human_duration
+lazy from gxsim.analysis.comparison.moves import MOVES, MoveRow
 lazy from gxsim.report.capacity.placement import moves_grids
 
 MAX_HEADLINE_LENGTH = 92  # one line after "OUTAGE"
@@ -229,7 +229,7 @@ def _headline(result: LossAnswer, shown: Sequence[Impact], risks: Sequence[Risk]
 def _with_lost_data(headline: str, result: LossAnswer) -> str:
     """Add to the *headline* of an outage the important workloads that restart without their data."""
     assert result.judged is not None
-    judge, keys = result.judged.judge, set(result.empty_dirs.columns["workload"])
+    judge, keys = result.judged.judge, {directory.workload for directory in result.empty_dirs.records()}
     emptied = (ObjectRef(*workload) for workload in judge.classifier.graph.workloads if workload.key in keys)
     names = [str(ref) for ref in emptied if not judge.importance.of(ref).is_minor]
     return f"{headline} The data of {listed(names, 2)} is lost." if names else headline
@@ -281,7 +281,7 @@ def _lesser_clause(result: LossAnswer, shown: Sequence[Impact]) -> str:
         return clause
     if stores := name_undecided_stores(caused):
         return f"causes no outage if {stores} can fail over, which the input does not show"
-    if missing := sum(result.missing_pods.columns["pods"]):
+    if missing := sum(row.pods for row in result.missing_pods.records()):
         if not result.certainly_missing:
             return f"causes no outage, but {counted(missing, 'pod')} may not be replaced"
         return f"causes no outage, but {counted(missing, 'pod')} {plural(missing, 'is', 'are')} not replaced"
@@ -293,10 +293,8 @@ def _lesser_clause(result: LossAnswer, shown: Sequence[Impact]) -> str:
         return f"causes no outage, but disrupts {counted(count, 'workload')}"
     if count := counts[Effect.AT_RISK]:
         return f"may take down {counted(count, 'dependant')}"
-    if len(result.lost_voters):
-        return (
-            f"causes no outage, but {listed(list(dict.fromkeys(result.lost_voters.columns['group'])), 2)} loses a voter"
-        )
+    if groups := list(dict.fromkeys(voter.group for voter in result.lost_voters.records())):
+        return f"causes no outage, but {listed(groups, 2)} loses a voter"
     if count := len(result.unrestored_volumes):
         return f"causes no outage, but Longhorn cannot restore the copies of {counted(count, 'volume')}"
     if clause := background_clause(shown):
@@ -356,14 +354,14 @@ def _list_findings(result: LossAnswer) -> Iterator[str]:
     yield from describe_pool_response(None, result.pool_refusals)
     down = {service.service for service in result.lost}
     unanswered = (webhook.name for webhook in result.state.cluster.webhooks_calling(down))
-    if webhooks := list(dict.fromkeys([*result.refused_by_webhooks.columns["webhook"], *unanswered])):
+    if webhooks := list(dict.fromkeys([*(row.webhook for row in result.refused_by_webhooks.records()), *unanswered])):
         subject = f"Webhook {webhooks[0]} is down and rejects" if len(webhooks) == 1 else ""
         yield f"{subject or f'{len(webhooks)} webhooks are down and reject'} new pods (failurePolicy: Fail)."
     if broken := sorted({pod.workload for pod in result.not_restartable.records() if pod.stops}):
         yield Sentence(
             f"{listed(broken, 2)} cannot restart even without the failure; see ", gxsim_command("check"), "."
         )
-    if thin := list(dict.fromkeys(filter(None, result.missing_pods.columns["leaves"]))):
+    if thin := [row.leaves for row in result.missing_pods.records() if row.leaves]:
         yield f"Quorum: {thin[0]}."
     failovers = (impact for impact in result.impacts if impact.effect is Effect.FAILS_OVER and impact.is_certain)
     has_outage = any(impact.is_felt for impact in result.impacts) or result.control_plane_down
@@ -391,10 +389,10 @@ def _count_down_elsewhere(result: LossAnswer) -> int:
 def _data_facts(result: LossAnswer) -> Iterator[str]:
     """Yield a sentence on the data that the failure destroys, and one on data stored only on the failed nodes."""
     lost = []
-    if voters := [name_in(pod) for pod in result.lost_voters.columns["pod"]]:
+    if voters := [name_in(voter.pod) for voter in result.lost_voters.records()]:
         lost.append(f"{listed(voters, 2)} (Raft log)")
-    if workloads := list(dict.fromkeys(map(name_in, result.empty_dirs.columns["workload"]))):
-        storage = "emptyDir" if all(result.empty_dirs.columns["path"]) else "no persistent volume"
+    if workloads := list(dict.fromkeys(name_in(row.workload) for row in result.empty_dirs.records())):
+        storage = "emptyDir" if all(row.path for row in result.empty_dirs.records()) else "no persistent volume"
         lost.append(f"{listed(workloads, 3)} ({storage})")
     if lost:
         yield f"Data loss: {', '.join(lost)}."
@@ -403,7 +401,7 @@ def _data_facts(result: LossAnswer) -> Iterator[str]:
     yield from disk_loss_facts(on_volumes, "If the disk is lost too")
     if len(result.volumes) and not on_volumes:
         local.append(counted(len(result.volumes), "local volume"))
-    if workloads := list(dict.fromkeys(map(name_in, result.host_paths.columns["workload"]))):
+    if workloads := list(dict.fromkeys(name_in(row.workload) for row in result.host_paths.records())):
         local.append(f"hostPath data of {listed(workloads, 2)}")
     if local:
         fact = f"Stored only {failed_place(result)}: {listed(local)}."
@@ -496,7 +494,7 @@ def _detail_grids(result: LossAnswer) -> list[Grid]:
             ("Service or workload", "Ready before", "Fewest ready"),
             _reduced_rows(result),
         ),
-        *moves_grids(_list_moves(result), "pods"),
+        *moves_grids(MOVES.build(_list_moves(result)), "pods"),
         _grid("volumes", "Data on the failed nodes", ("Owner", "Storage", "Effect"), _data_rows(result)),
         _grid("timeline", "Timeline", ("Time since the failure", "Event"), _timeline_rows(result)),
         _grid("jobs", "Jobs", ("Job", "Effect"), _job_rows(result), _job_legend(result)),
@@ -519,20 +517,20 @@ def _detail_grids(result: LossAnswer) -> list[Grid]:
     ]
 
 
-def _list_moves(result: LossAnswer) -> Iterator[dict[str, Any]]:
+def _list_moves(result: LossAnswer) -> Iterator[MoveRow]:
     """Yield the pods whose replacement runs on another node, by workload and nodes."""
     moved = (pod for pod in result.pods.records() if pod.successor_node not in ("", pod.node))
     counts = Counter((pod.workload, pod.node, pod.successor_node) for pod in moved)
     names = shorten_node_names(node.name for node in result.health.timeline.state.nodes)
     for (workload, old, new), pods in sorted(counts.items()):
-        yield {"workload": workload, "pod": "", "pods": pods, "old": names.get(old, old), "new": names.get(new, new)}
+        yield MoveRow(workload, kind="", pod="", old=names.get(old, old), new=names.get(new, new), pods=pods)
 
 
 def _describe_new_places(result: LossAnswer) -> Iterator[Detail]:
     """Count the moved pods by their new node. A full screen has no space for their table."""
     counts = Counter[str]()
     for move in _list_moves(result):
-        counts[move["new"]] += move["pods"]
+        counts[move.new] += move.pods
     places = [f"{pods} on {node}" for node, pods in counts.most_common()]
     if places:
         yield Detail(f"Rescheduled pods: {listed(places, MAX_NAMED_PLACES)}.")
@@ -543,29 +541,29 @@ def _reduced_rows(result: LossAnswer) -> list[tuple[str, ...]]:
     is_autoscaled = len(result.scalings) > 0  # pods that an HPA removes are not missing
     services = (service for service in result.services.records() if service.degraded_s or not is_autoscaled)
     counts = [(service.service, service.answering_at_start, service.fewest_answering) for service in services]
-    counts += [(row["workload"], row["ready_before"], row["fewest_ready"]) for row in result.workloads.rows()]
+    counts += [(row.workload, row.ready_before, row.fewest_ready) for row in result.workloads.records()]
     degraded = sorted((row for row in counts if 0 < row[2] < row[1]), key=lambda row: row[2] / row[1])
     return [tuple(map(str, row)) for row in degraded]
 
 
 def _data_rows(result: LossAnswer) -> Iterator[tuple[str, str, str]]:
     """Yield (owner, storage, effect of the failure) for each Raft log, emptyDir, local volume and hostPath affected."""
-    for voter in result.lost_voters.rows():
-        yield voter["pod"], f"Raft log ({voter['why']})", f"must be removed from {voter['group']} and added again"
-    for directory in result.empty_dirs.rows():
-        storage = f"emptyDir {directory['path']}" if directory["path"] else "no persistent volume"
-        yield directory["workload"], storage, "starts empty"
-    for volume in result.volumes.rows():
-        size = f" ({human_bytes(volume['size_bytes'])})" if volume["size_bytes"] else ""
-        yield volume["claim"], f"local volume{size}", f"only on {volume['node']}"
+    for voter in result.lost_voters.records():
+        yield voter.pod, f"Raft log ({voter.why})", f"must be removed from {voter.group} and added again"
+    for directory in result.empty_dirs.records():
+        storage = f"emptyDir {directory.path}" if directory.path else "no persistent volume"
+        yield directory.workload, storage, "starts empty"
+    for volume in result.volumes.records():
+        size = f" ({human_bytes(volume.size_bytes)})" if volume.size_bytes else ""
+        yield volume.claim, f"local volume{size}", f"only on {volume.node}"
     for impact in result.disk_losses:
         yield (
             impact.name,
             "if the disk is lost",
             f"loses {describe_workload_loss(impact.payload_as(StoreLoss).recovery)}: {describe_copy(impact)}",
         )
-    for directory in result.host_paths.rows():
-        yield directory["workload"], f"hostPath {directory['path']}", f"stays on {directory['node']}"
+    for host_path in result.host_paths.records():
+        yield host_path.workload, f"hostPath {host_path.path}", f"stays on {host_path.node}"
     for workload, paths in result.required_paths.items():
         yield workload, f"hostPath {listed(paths)}", "must exist on the new node"
     if result.emptied:
@@ -587,10 +585,10 @@ def _timeline_rows(result: LossAnswer) -> list[tuple[str, str]]:
     for scaling in (scaling for scaling in result.scalings.records() if scaling.replicas != scaling.replicas_before):
         replicas = f"from {scaling.replicas_before} to {scaling.replicas} replicas"
         events.append((scaling.time_s, f"its HPA scales {scaling.workload} {replicas}"))
-    for rejected in result.refused_by_webhooks.rows():
-        event = f"webhook {rejected['webhook']} rejects the pods of {rejected['workload']}"
-        events.append((rejected["refused_from_s"], f"{event}, its own backend" if rejected["runs_webhook"] else event))
-        events.append((rejected["created_s"], f"a pod of {rejected['workload']} is admitted"))
+    for rejected in result.refused_by_webhooks.records():
+        event = f"webhook {rejected.webhook} rejects the pods of {rejected.workload}"
+        events.append((rejected.refused_from_s, f"{event}, its own backend" if rejected.runs_webhook else event))
+        events.append((rejected.created_s, f"a pod of {rejected.workload} is admitted"))
     for lag in result.lags.records():
         if lag.to_s is None or lag.limit_s < lag.to_s:
             events.append((lag.limit_s, f"{lag.workload} fails its probe: {lag.target} is stale"))

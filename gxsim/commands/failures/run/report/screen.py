@@ -62,7 +62,7 @@ def summary_answer(summary: RunSummary, *, with_fixes: bool = True) -> Answer:
     risks = attach_fixes(summary.risks, list_fixes(result.fixes) if with_fixes else [])
     headline = join_sentences([summary.headline(), describe_faults(result)])
     expectations = describe_expectations(result)
-    races = result.tables[RACES.name] if RACES.name in result.tables else RACES.table(())
+    races = result.tables[RACES.name] if RACES.name in result.tables else RACES.build(())
     new_nodes, refusals = find_pool_tables(result.tables)
     copies = [impact for impact in summary.caused if impact.effect is Effect.COPY_LOST]
     copies.sort(key=lambda impact: impact.payload_as(StoreLoss).recovery.lost_s or 0.0, reverse=True)

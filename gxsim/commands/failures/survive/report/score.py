@@ -1,12 +1,12 @@
 """The score of ``gxsim survive``: its tables and its badge."""
 
-from collections.abc import Iterator, Mapping
-from typing import Any
+from collections.abc import Iterator
 
 from gxsim.analysis.outage.ingress_paths import describe_blocked_ingress
-from gxsim.commands.failures.survive.score import SCORE, SERVICE_SCORES, Score, format_score
+from gxsim.commands.failures.survive.score import Score, ScoreRow, ServiceScoreRow, format_score
 from gxsim.report.text.formatting import listed
-from gxsim.report.text.grid import Cell, Grid, headings, row
+from gxsim.report.text.grid import Cell, Grid
+from gxsim.report.text.table_drawing import draw_table
 
 MAX_NAMES = 4
 BADGE_LABEL = "gxsim score"
@@ -28,33 +28,26 @@ def score_notes(score: Score) -> list[str]:
 
 def score_grids(score: Score) -> Iterator[Grid]:
     """Yield the score by kind of failure and by Service."""
-    rows = tuple(
-        row(kind["failure_kind"], str(kind["failures"]), str(kind["outages"]), *_score_cells(kind))
-        for kind in score.total.rows()
-    )
-    columns = headings(SCORE, "failure_kind", "failures", "outages", "score_percent", "at_worst_percent")
+    scores = ("score_percent", lambda row: format_score(row.score_percent)), ("at_worst_percent", _format_at_worst)
     legend = "The share of one-hour failures that a Service survives; it grows with cluster size."
-    yield Grid(name=SCORE.name, title="Score", legend=legend, columns=columns, rows=rows)
-    rows = tuple(row(item["service"], *_score_cells(item), _stopped_by(item)) for item in score.services.rows())
-    columns = headings(SERVICE_SCORES, "service", "score_percent", "at_worst_percent", "stopped_by")
-    yield Grid(name=SERVICE_SCORES.name, title="Score by Service", columns=columns, rows=rows)
+    yield draw_table(score.total, "Score", "failure_kind", "failures", "outages", *scores, legend=legend)
+    yield draw_table(score.services, "Score by Service", "service", *scores, ("stopped_by", _stopped_by))
 
 
-def _score_cells(scores: Mapping[str, Any]) -> tuple[str, str]:
-    is_certain = scores["at_worst_percent"] == scores["score_percent"]
-    return format_score(scores["score_percent"]), "–" if is_certain else format_score(scores["at_worst_percent"])
+def _format_at_worst(row: ScoreRow | ServiceScoreRow) -> str:
+    return "–" if row.at_worst_percent == row.score_percent else format_score(row.at_worst_percent)
 
 
-def _stopped_by(service: Mapping[str, Any]) -> Cell:
+def _stopped_by(service: ServiceScoreRow) -> Cell:
     """Name the failures that take down *service*."""
-    if service["fails_anyway"]:
+    if service.fails_anyway:
         return Cell("down without any failure", "bad")
-    return Cell(listed(service["stopped_by"], MAX_NAMES) if service["stopped_by"] else "–")
+    return Cell(listed(service.stopped_by, MAX_NAMES) if service.stopped_by else "–")
 
 
 def badge_svg(score: Score) -> str:
     """Draw *score* as a self-contained SVG badge. It is red if Services are down without any failure."""
-    down = sum(score.services.columns["fails_anyway"])
+    down = sum(service.fails_anyway for service in score.services.records())
     if score.percent is None:
         value, colour = "unknown", GREY
     elif down:

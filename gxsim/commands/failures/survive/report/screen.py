@@ -372,13 +372,13 @@ def _list_lesser_findings(result: Survival) -> Iterator[str]:
         yield from _unsafe_pairs(result)
     planned = result.beginning.services_with(ServiceStatus.PLANNED) if result.beginning else []
     without_pods = [
-        name for name in result.failing_before.columns["service"] if name not in (*planned, *result.down_now)
+        row.service for row in result.failing_before.records() if row.service not in (*planned, *result.down_now)
     ]
     if without_pods and not result.already_down:
         yield f"Services that select no pods: {listed(without_pods, 2)}."
     if result.cannot_restart:
         yield Sentence(f"Pods of {listed(result.cannot_restart, 2)} cannot restart; see ", gxsim_command("check"), ".")
-    if webhooks := sorted({name for names in result.matrix.columns["lost_webhooks"] for name in names}):
+    if webhooks := sorted({name for failure in result.matrix.records() for name in failure.lost_webhooks}):
         yield f"Webhooks that reject new pods during some failures: {listed(webhooks, 2)}."
 
 

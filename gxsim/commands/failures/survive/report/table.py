@@ -1,8 +1,7 @@
 """The tables of ``gxsim survive``: the damage of each failure, worst first."""
 
 import math
-from collections.abc import Iterator, Mapping, Sequence
-from typing import Any
+from collections.abc import Iterator, Sequence
 
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.damage import (
@@ -20,7 +19,7 @@ from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.utilisation.meter import has_load
 from gxsim.commands.failures.lose.report.table import impact_rows
 from gxsim.commands.failures.survive.report.root_causes import root_causes_grid
-from gxsim.commands.failures.survive.result import REGION, ZONE_LABELS, Survival
+from gxsim.commands.failures.survive.result import REGION, ZONE_LABELS, Survival, SurvivalRow
 from gxsim.report.common.costly_details import omit_detail
 from gxsim.report.common.unknown import AT_LEAST, UNKNOWN_CELL, usage_note
 from gxsim.report.failures.applications import applications_grid, exceptions_grid
@@ -28,8 +27,9 @@ from gxsim.report.failures.impacts import ShortNames, background_clause
 from gxsim.report.failures.overloads import overload_clause
 from gxsim.report.sections.node_pools import describe_pool_response
 from gxsim.report.text.formatting import approximate_duration, approximate_range, counted, listed, percent
-from gxsim.report.text.grid import Cell, Grid, Heading, Wrapping, drop_constant_columns, row
+from gxsim.report.text.grid import Cell, Grid, Heading, Tone, Wrapping, drop_constant_columns, row
 from gxsim.report.text.short_names import MAX_ROW_NAMES, list_whole_names
+from gxsim.report.text.table_drawing import draw_table
 from gxsim.simulation.dependencies.graph import CHANNEL, DNS, PATH, SERVICE
 from gxsim.simulation.dependencies.propagation import FAILS, STATES
 from gxsim.simulation.reasons.causes import format_cause
@@ -187,7 +187,7 @@ def _new_nodes_grid(result: Survival) -> Grid:
 
 def _already_down_grid(result: Survival) -> Grid:
     rows = [row(name, why, "") for name, why in (*result.down_before.items(), *result.unreachable.items())]
-    rows += [row(service["service"], service["why"], service["owner"]) for service in result.failing_before.rows()]
+    rows += [row(service.service, service.why, str(service.owner)) for service in result.failing_before.records()]
     rows += [row(name, "down at times without any failure", "") for name in result.anyway]
     columns = (
         Heading("Already down", keep_if_constant=True),
@@ -226,38 +226,39 @@ def _causes_grid(result: Survival) -> Grid:
 
 def _recovery_grid(result: Survival) -> Grid:
     """Tabulate the lost quorums, missing pods and peak node load after each simulated failure."""
-    kinds = list(result.asked)
-    simulated = (failure for failure in result.matrix.typed_rows() if failure["method"] == EvaluationMethod.SIMULATED)
-    rows = tuple(
-        row(
-            failure["lost"],
-            Cell(failure["quorum_lost"] or "–", "bad" if failure["quorum_lost"] else ""),
-            Cell(str(failure["pods_short"]), "warn" if failure["pods_short"] else ""),
-            ", ".join(f"{count} {format_cause(cause)}" for cause, count in failure["causes"].counts) or "–",
-            *(_load_cell(failure, load, is_partial=load == "usage" and result.usage.is_partial) for load in LOADS),
-        )
-        for failure in sorted(simulated, key=lambda failure: (kinds.index(failure["loss"]), failure["rank"]))
+    kinds, is_partial = list(result.asked), result.usage.is_partial
+    simulated = (failure for failure in result.matrix.records() if failure.method == EvaluationMethod.SIMULATED)
+    return draw_table(
+        result.matrix,
+        "State after each failure",
+        (Heading("Failure"), lambda failure: failure.lost),
+        (Heading("Quorum lost"), lambda failure: Cell(failure.quorum_lost, "bad") if failure.quorum_lost else "–"),
+        (
+            Heading("Missing pods", numeric=True, keep_if_constant=True),
+            lambda failure: Cell(str(failure.pods_short), "warn" if failure.pods_short else ""),
+        ),
+        (Heading("Blocked by"), _list_blocking_causes),
+        (Heading("Requests", numeric=True), lambda failure: _load_cell(failure.requests_percent, "bad")),
+        (Heading("Limits", numeric=True), lambda failure: _load_cell(failure.limits_percent, "warn")),
+        (
+            Heading("Usage", numeric=True),
+            lambda failure: _load_cell(failure.usage_percent, "bad", is_partial=is_partial),
+        ),
+        rows=sorted(simulated, key=lambda failure: (kinds.index(failure.loss), failure.rank)),
+        legend=f"Loads are those of the fullest remaining node. {usage_note(result.usage, 'count as idle')}".strip(),
     )
-    columns = (
-        Heading("Failure"),
-        Heading("Quorum lost"),
-        Heading("Missing pods", numeric=True, keep_if_constant=True),
-        Heading("Blocked by"),
-        *(Heading(load.capitalize(), numeric=True) for load in LOADS),
-    )
-    legend = f"Loads are those of the fullest remaining node. {usage_note(result.usage, 'count as idle')}".strip()
-    return Grid(name="survival", title="State after each failure", legend=legend, columns=columns, rows=rows)
 
 
-def _load_cell(failure: Mapping[str, Any], load: str, *, is_partial: bool) -> Cell:
-    """Format the requests, limits or usage (*load*) of the fullest node. *is_partial* marks it as a lower bound."""
-    share = failure[f"{load}_percent"]
+def _list_blocking_causes(failure: SurvivalRow) -> str:
+    return ", ".join(f"{count} {format_cause(cause)}" for cause, count in failure.causes.counts) or "–"
+
+
+def _load_cell(share: float | None, tone: Tone, *, is_partial: bool = False) -> Cell:
+    """Format the load of the fullest node, in *tone* if it is over capacity. *is_partial* marks it as a lower bound."""
     if share is None:
         return UNKNOWN_CELL
     text = f"{AT_LEAST}{percent(share)}" if is_partial else percent(share)
-    if share <= FULL_PERCENT:
-        return Cell(text)
-    return Cell(text, "warn" if load == "limits" else "bad")
+    return Cell(text, tone if share > FULL_PERCENT else "")
 
 
 def coverage_caveats(result: Survival) -> list[str]:

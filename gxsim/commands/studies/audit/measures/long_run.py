@@ -97,17 +97,17 @@ def measure_recovery_time(subject: AuditSubject, target: str, patterns: str) -> 
         return not_measured(
             f"Recovery time is unknown: {structure}.", lacking="what gxsim availability needs", command=command
         )
-    if not (rows := [row for row in recovery_rows(structure) if row["workload"] in workloads]):
+    if not (rows := [row for row in recovery_rows(structure) if row.workload in workloads]):
         why = f"No failure of a {target} stops a pod of {patterns} that a Service or consensus group depends on."
         return not_measured(why, lacking="a scenario in which one fails", command=command)
     summaries = []
-    for back in dict.fromkeys(row["back"] for row in rows):
-        group = [row for row in rows if row["back"] == back]
-        times = format_range(DURATION, min(row["shortest_s"] for row in group), group[0]["longest_s"])
+    for back in dict.fromkeys(row.back for row in rows):
+        group = [row for row in rows if row.back == back]
+        times = format_range(DURATION, min(row.shortest_s for row in group), group[0].longest_s)
         summary = f"{counted(len(group), 'workload')} {_RECOVERS[back]}"
         summaries.append(summary if back == NOT_BY_ITSELF else f"{summary}, in {times}")
-    moved_s = max((row["longest_s"] for row in rows if row["back"] == BEFORE_REPAIR), default=0.0)
-    unseen = sorted(workloads - {row["workload"] for row in rows})
+    moved_s = max((row.longest_s for row in rows if row.back == BEFORE_REPAIR), default=0.0)
+    unseen = sorted(workloads - {row.workload for row in rows})
     others = f"the recovery of {listed(unseen, 2)}" if unseen else ""
     moved = Measurement(
         value=moved_s,
@@ -115,13 +115,13 @@ def measure_recovery_time(subject: AuditSubject, target: str, patterns: str) -> 
         holding_depends_on=" and ".join(filter(None, (describe_assumed_placement(subject), others))),
         command=command,
     )
-    moved = qualify_by_startup_time(subject, (row["workload"] for row in rows if row["back"] == BEFORE_REPAIR), moved)
-    if rows[0]["back"] == BEFORE_REPAIR:
+    moved = qualify_by_startup_time(subject, (row.workload for row in rows if row.back == BEFORE_REPAIR), moved)
+    if rows[0].back == BEFORE_REPAIR:
         return moved
     bounds = moved.bounds or (moved_s, math.inf)
-    if rows[0]["back"] == NOT_BY_ITSELF:
-        return replace(moved, value=None, depends_on=f"when an operator restores {rows[0]['workload']}", bounds=bounds)
-    value = max(row["shortest_s"] for row in rows), max(row["longest_s"] for row in rows)
+    if rows[0].back == NOT_BY_ITSELF:
+        return replace(moved, value=None, depends_on=f"when an operator restores {rows[0].workload}", bounds=bounds)
+    value = max(row.shortest_s for row in rows), max(row.longest_s for row in rows)
     lacking = f"how long a {target} repair takes in production"
     return replace(moved, value=value, depends_on=lacking, bounds=bounds)
 

@@ -82,7 +82,7 @@ def paths_answer(result: PathsAnswer, *, with_fixes: bool = True) -> Answer:
     Trying fixes takes time, which *with_fixes* can turn off.
     """
     if not with_fixes:
-        without_fixes = ChainMap({FIXES.name: FIXES.table(())}, result.tables)  # type: ignore[arg-type]  # only read
+        without_fixes = ChainMap({FIXES.name: FIXES.build(())}, result.tables)  # type: ignore[arg-type]  # only read
         result = replace(result, tables=without_fixes)
     tables, failures, problems = result.tables, group_failures(result), result.problems
     findings, success = _list_findings(result, failures, problems), _describe_success(result, failures)
@@ -320,9 +320,7 @@ def _details(result: PathsAnswer) -> Iterator[Grid]:
     if result.objectives:
         yield _objectives_grid(result.objectives)
     yield from request_range_grids(tables.get("ranges"), scenario.seed, result.runs)
-    findings = tuple(
-        row(remedy["step"], f"{remedy['failed']:,}", remedy["finding"]) for remedy in tables["remedies"].rows()
-    )
+    findings = tuple(row(remedy.step, f"{remedy.failed:,}", remedy.finding) for remedy in REMEDIES.read(tables))
     columns = headings(REMEDIES, "step", "failed", "finding")
     yield Grid(name=REMEDIES.name, title="Weaknesses of failing Services", columns=columns, rows=findings)
     yield from recovery_grids(tables)
