@@ -291,7 +291,10 @@ class ResultBuilder:
         return SERVICES_AFTER_LOSS.build(rows)
 
     def _reasons_after_repair(
-        self, failing: Table[FailingRow], workloads: Table, workload_pods: Mapping[str, list[int]]
+        self,
+        failing: Table[FailingRow],
+        workloads: Table[UnselectedWorkloadRow],
+        workload_pods: Mapping[str, list[int]],
     ) -> dict[str, str]:
         """Explain, by name, why dependent objects and workloads without a Service stay down after the repair."""
         reasons = {
@@ -299,13 +302,10 @@ class ResultBuilder:
             for row in failing.records()
             if not row.by_itself and row.kind not in CLUSTER_SCOPED_KINDS
         }
-        down = (row for row in workloads.rows() if row["none_s"])
-        reasons |= {
-            row["workload"]: brief_text(
-                self.reasons.explain_after_repair(workload_pods[row["workload"]], row["none_to_s"])
-            )
-            for row in down
-        }
+        for row in workloads.records():
+            if row.none_s:
+                reason = self.reasons.explain_after_repair(workload_pods[row.workload], row.none_to_s)
+                reasons[row.workload] = brief_text(reason)
         return {name: reason for name, reason in reasons.items() if reason}
 
     def _reasons_after_endpoint_recovery(
