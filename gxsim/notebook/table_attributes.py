@@ -19,7 +19,6 @@ class TableAttributes:
     assertions: DataFrame
     autoscalers: DataFrame
     availability: DataFrame
-    away: DataFrame
     blocked_replacements: DataFrame
     bridged: DataFrame
     caches: DataFrame
@@ -82,7 +81,6 @@ class TableAttributes:
     failure_rates: DataFrame
     figures: DataFrame
     findings: DataFrame
-    fits: DataFrame
     fix_first: DataFrame
     fixes: DataFrame
     full_disks: DataFrame
@@ -105,7 +103,6 @@ class TableAttributes:
     incident_objects: DataFrame
     interrupted: DataFrame
     interrupted_services: DataFrame
-    intervals: DataFrame
     isolation: DataFrame
     jobs: DataFrame
     lags: DataFrame
@@ -137,7 +134,6 @@ class TableAttributes:
     lost_majorities: DataFrame
     lost_standbys: DataFrame
     lost_voters: DataFrame
-    matrix: DataFrame
     missing_pods: DataFrame
     mixes: DataFrame
     months: DataFrame
@@ -190,7 +186,6 @@ class TableAttributes:
     quorum_domains: DataFrame
     quorum_subsets: DataFrame
     quorum_worst_moment: DataFrame
-    quorums: DataFrame
     quotas: DataFrame
     races: DataFrame
     ranges: DataFrame
