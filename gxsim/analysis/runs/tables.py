@@ -5,6 +5,8 @@ from functools import cached_property
 
 import numpy as np
 
+from gxsim.kube.scheduler.skews import measure_skews
+from gxsim.kube.state import NO_OWNER, pod_top_owner, pod_workload_key
 from gxsim.kube.state.timeline import Timeline
 from gxsim.loader.case import Case
 from gxsim.model.base.table import SOONEST_S, Table
@@ -21,7 +23,7 @@ from gxsim.simulation.results.scalings import scaling_table
 from gxsim.simulation.results.services import service_interval_table, service_table
 from gxsim.simulation.results.unrecovered import unrecovered_table
 from gxsim.simulation.results.uptime import uptime_table
-from gxsim.simulation.results.workloads import NodeLossRow, node_failure_table, skew_table, workload_table
+from gxsim.simulation.results.workloads import SKEWS, NodeLossRow, SkewRow, node_failure_table, workload_table
 
 
 class RunTables(Mapping[str, Table]):
@@ -145,7 +147,7 @@ TABLE_BUILDERS: dict[str, Callable[[RunTables], Table | Sequence[Table]]] = {
     "lags": lambda run: lag_table(run.health),
     "projections": lambda run: projection_table(run.health),
     "uptime": lambda run: uptime_table(run.health),
-    "skews": lambda run: skew_table(run.timeline),
+    "skews": lambda run: _skew_table(run.timeline),
     "service_intervals": lambda run: service_interval_table(run.services, run.timeline.horizon_s),
     "quorum": lambda run: quorum_table(run.quorum, run.timeline.horizon_s),
     "workloads": lambda run: workload_table(run.timeline, run["unrecovered"]),
@@ -173,3 +175,29 @@ def during_failure_s(node_failures: Table[NodeLossRow], timeline: Timeline) -> f
     if len(node_failures):
         return float(np.nextafter(min(recoveries_s, default=timeline.horizon_s), 0.0))
     return min(pod_count_table(timeline).records(), key=lambda counts: counts.answering).time_s
+
+
+def _skew_table(timeline: Timeline) -> Table[SkewRow]:
+    """Tabulate the final topology spread skew of workloads that rolled out during the run.
+
+    Old pods count towards the skew while new ones are placed, so a rollout can leave a constraint violated.
+    """
+    state = timeline.state
+    initial_templates = set(state.pod_template[timeline.at("pod_exists", 0.0) > 0].tolist())
+    updated_pods = {
+        pod
+        for pod, template in enumerate(state.pod_template.tolist())
+        if template not in initial_templates
+        and (root := pod_top_owner(state, pod)) != NO_OWNER
+        and state.owners[root].revision > 1
+    }
+    return SKEWS.build(
+        SkewRow(
+            workload=pod_workload_key(state, pod),
+            topology_key=constraint.topology_key,
+            skew=int(skew),
+            max_skew=constraint.max_skew,
+        )
+        for pod, constraint, skew in (measure_skews(state) if updated_pods else ())
+        if pod in updated_pods
+    )

@@ -8,8 +8,7 @@ from typing import Annotated, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.kube.scheduler.skews import measure_skews
-from gxsim.kube.state import NO_OWNER, PENDING, UNKNOWN, ClusterState, pod_top_owner, pod_top_owners, pod_workload_key
+from gxsim.kube.state import NO_OWNER, PENDING, UNKNOWN, ClusterState, pod_top_owners, pod_workload_key
 from gxsim.kube.state.timeline import Timeline
 from gxsim.kube.state.workloads import Resize, Resized
 from gxsim.model.base.table import Row, Table, TableSchema
@@ -236,29 +235,3 @@ class SkewRow(Row, frozen=True):
 
 
 SKEWS = TableSchema.of(SkewRow, "skews")
-
-
-def skew_table(timeline: Timeline) -> Table[SkewRow]:
-    """Tabulate the final topology spread skew of workloads that rolled out during the run.
-
-    Old pods count towards the skew while new ones are placed, so a rollout can leave a constraint violated.
-    """
-    state = timeline.state
-    initial_templates = set(state.pod_template[timeline.at("pod_exists", 0.0) > 0].tolist())
-    updated_pods = {
-        pod
-        for pod, template in enumerate(state.pod_template.tolist())
-        if template not in initial_templates
-        and (root := pod_top_owner(state, pod)) != NO_OWNER
-        and state.owners[root].revision > 1
-    }
-    return SKEWS.build(
-        SkewRow(
-            workload=pod_workload_key(state, pod),
-            topology_key=constraint.topology_key,
-            skew=int(skew),
-            max_skew=constraint.max_skew,
-        )
-        for pod, constraint, skew in (measure_skews(state) if updated_pods else ())
-        if pod in updated_pods
-    )
