@@ -11,13 +11,12 @@ from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.comparison.moves import GIVEN_BY, MoveRow, build_moves_table, count_newly_pending
 from gxsim.analysis.drain.node_removal import list_drain_obstacles, list_drifted_nodes
 from gxsim.analysis.edits.rollout_result import RolloutResult
-from gxsim.analysis.edits.rollouts import (
+from gxsim.analysis.edits.rollout_tables import (
     DRAIN_GAPS,
     DRAIN_OBSTACLES,
     DRIFTED_NODES,
     HELD_ROLLOUTS,
     INTERRUPTED,
-    NO_READINESS_PROBE,
     PREEMPTED,
     REFUSED_UPDATES,
     STILL_WAITING,
@@ -31,6 +30,9 @@ from gxsim.analysis.edits.rollouts import (
     RefusedUpdateRow,
     StillWaitingRow,
     UnreadyRolloutRow,
+)
+from gxsim.analysis.edits.rollouts import (
+    NO_READINESS_PROBE,
     build_interrupted_rows,
     build_still_waiting_rows,
     loses_control_plane,

@@ -20,7 +20,7 @@ from gxsim.analysis.drain.blockers import (
 from gxsim.analysis.drain.drain_run import find_drain_blockers, find_side_effects
 from gxsim.analysis.drain.evictions import build_eviction_table
 from gxsim.analysis.edits.rollout_result import NodeRemoval, RolloutResult
-from gxsim.analysis.edits.rollouts import DriftedNodeRow
+from gxsim.analysis.edits.rollout_tables import DriftedNodeRow
 from gxsim.analysis.fit.displaced_pods import belongs_to_node, pods_on_nodes
 from gxsim.analysis.inputs.case import with_settled_hpas
 from gxsim.analysis.outage.lost_files import predict_lost_files

@@ -4,7 +4,8 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from gxsim.analysis.edits.rollout_result import NodeDrift, RolloutResult
-from gxsim.analysis.edits.rollouts import DriftedNodeRow, summarise_rollout
+from gxsim.analysis.edits.rollout_tables import DriftedNodeRow
+from gxsim.analysis.edits.rollouts import summarise_rollout
 from gxsim.analysis.inputs.rollout import export_rollout
 from gxsim.analysis.inputs.rollout_run import APPLY_AT_S, ManifestRollout
 from gxsim.analysis.placement.place import Placed, place_case

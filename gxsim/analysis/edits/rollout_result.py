@@ -11,7 +11,7 @@ from gxsim.simulation.results.node_pools import NewNodeRow, PoolRefusalRow
 
 if TYPE_CHECKING:
     from gxsim.analysis.edits.rollout_orders import RolloutOrders
-    from gxsim.analysis.edits.rollouts import DriftedNodeRow, HeldRolloutRow, PreemptedRow, UnreadyRolloutRow
+    from gxsim.analysis.edits.rollout_tables import DriftedNodeRow, HeldRolloutRow, PreemptedRow, UnreadyRolloutRow
     from gxsim.analysis.outage.impact import Impact
     from gxsim.analysis.runs.preemption import Preemptor
     from gxsim.analysis.runs.runner import SimulationStart

@@ -5,12 +5,9 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from typing import Annotated
 
-import numpy as np
-
 from gxsim.analysis.outage.data_recovery import DiskContents, detect_lost_data
 from gxsim.analysis.outage.lost_files import detect_lost_files
 from gxsim.analysis.outage.observed_run import ObservedRun
-from gxsim.analysis.scenario.result import Result
 from gxsim.errors import ScenarioError
 from gxsim.kube.datastores.catalog import identify_datastore
 from gxsim.kube.state import ClusterState
@@ -19,7 +16,6 @@ from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.spec.fault import Fault
 from gxsim.model.spec.model import Model
 from gxsim.simulation.faults.targets import select_owners
-from gxsim.simulation.results.workloads import NODE_LOSSES
 from gxsim.simulation.storage.rpo_rto import evaluate_crash
 from gxsim.simulation.storage.surviving_copies import DataHolders, Member
 
@@ -92,12 +88,3 @@ def _may_lose_writes(holders: DataHolders, member: Member) -> bool:
     is_redis = identify_datastore(template).name == "Redis"
     has_siblings = any(other.key == member.key and other.claims != member.claims for other in holders.members)
     return any(is_redis or has_siblings or recovery.is_automatic for recovery in holders.plan([member]))
-
-
-def find_pods_on_failed_nodes(result: Result) -> set[int]:
-    """Return the rows of the pods that were on a node when it failed."""
-    timeline, pods = result.timeline, set[int]()
-    for failure in NODE_LOSSES.read(result.tables):
-        is_on_node = timeline.at("pod_node", failure.lost_s) == result.state.node_index[failure.node]
-        pods.update(np.flatnonzero(is_on_node & (timeline.at("pod_exists", failure.lost_s) > 0)).tolist())
-    return pods

@@ -3,7 +3,7 @@
 from collections import Counter
 from collections.abc import Iterable, Iterator
 
-from gxsim.analysis.edits.rollouts import DriftedNodeRow
+from gxsim.analysis.edits.rollout_tables import DriftedNodeRow
 from gxsim.analysis.placement.cost import CostRow
 from gxsim.analysis.placement.scale_down import SCALE_DOWN, ScaleDownRow
 from gxsim.kube.node_pools.disruption import KeepCause, ScaleDownAction

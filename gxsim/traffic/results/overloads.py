@@ -10,7 +10,7 @@ from numpy.typing import NDArray
 from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.traffic.capacity import LIMITS, is_sticky, limiting_resource
 from gxsim.traffic.offered_load import OfferedLoad, offered_loads
-from gxsim.traffic.results.placeholders import is_limit_assumed
+from gxsim.traffic.results.assumed_steps import is_limit_assumed
 from gxsim.traffic.results.replica_sums import cpu_by_slot_s, replica_sums, work_done_by_slot_s
 from gxsim.traffic.simulated import Traffic
 from gxsim.traffic.topology.configured_load import BURST, PROFILE, TRACE

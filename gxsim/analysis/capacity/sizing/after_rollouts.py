@@ -16,7 +16,7 @@ from gxsim.analysis.buying.market import Counts, NodeMarket, weigh_nodes
 from gxsim.analysis.buying.offers import Offers
 from gxsim.analysis.buying.trial_nodes import add_offered_nodes, find_accepting_offers
 from gxsim.analysis.capacity.large_pods import LARGE_SHARE, measure_pod_shares, name_original, raise_priority
-from gxsim.analysis.capacity.sizing.result import MixRow
+from gxsim.analysis.capacity.sizing.mix_table import MixRow
 from gxsim.analysis.fit.checker import FitChecker
 from gxsim.analysis.fit.displaced_pods import belongs_to_node, is_pinned_to_nodes
 from gxsim.analysis.fit.outcomes import PendingPods

@@ -15,7 +15,7 @@ import numpy as np
 from gxsim.analysis.buying.buyer import NodeBuyer, OfferMask
 from gxsim.analysis.buying.market import Counts, NodeMarket, weigh_nodes
 from gxsim.analysis.buying.offers import Offers
-from gxsim.analysis.capacity.sizing.result import MixRow
+from gxsim.analysis.capacity.sizing.mix_table import MixRow
 from gxsim.analysis.fit.checker import FitChecker, find_shortage, reschedule_stranded_pods
 from gxsim.analysis.fit.displaced_pods import NodeDisruption
 from gxsim.analysis.fit.orders import OrderTrial, count_by_workload

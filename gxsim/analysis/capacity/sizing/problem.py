@@ -27,11 +27,11 @@ from gxsim.analysis.capacity.sizing.control_plane_pods import find_control_plane
 from gxsim.analysis.capacity.sizing.idle_table import IDLE_PARTS
 from gxsim.analysis.capacity.sizing.limit import LOSS, NODE_SELECTION_FILTERS, RESERVE, LimitFinder, SizeLimit
 from gxsim.analysis.capacity.sizing.mix_search import MixSearch, MixSearchResult
+from gxsim.analysis.capacity.sizing.mix_table import MIXES
 from gxsim.analysis.capacity.sizing.node_count_table import NODE_COUNT
 from gxsim.analysis.capacity.sizing.orders import CheckedPlan, OrderCheck, OrderScreen, find_safe_mix
 from gxsim.analysis.capacity.sizing.repacking import unbind_movable_pods
 from gxsim.analysis.capacity.sizing.result import (
-    MIXES,
     PACKING,
     REMOVED,
     SCHEDULED,

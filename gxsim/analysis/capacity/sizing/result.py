@@ -27,6 +27,7 @@ from gxsim.analysis.capacity.sizing.idle_table import IdlePartRow
 from gxsim.analysis.capacity.sizing.limit import SizeLimit, surviving_nodes
 from gxsim.analysis.capacity.sizing.load_changes import LoadChanges
 from gxsim.analysis.capacity.sizing.mix_search import MixSearchResult
+from gxsim.analysis.capacity.sizing.mix_table import MIXES, MixRow
 from gxsim.analysis.capacity.sizing.node_count_table import NODE_COUNT, NodeCountRow, charge_large_pods
 from gxsim.analysis.capacity.spare_replicas import RedundancySaving
 from gxsim.analysis.edits.demand_growth import AddedDemand
@@ -36,7 +37,7 @@ from gxsim.analysis.fit.displaced_pods import belongs_to_node, is_pinned_to_node
 from gxsim.analysis.fit.outcomes import PendingPods
 from gxsim.analysis.fit.sampling import FailureTolerance, enumerate_failures
 from gxsim.analysis.inputs.input_summary import InputSummary
-from gxsim.analysis.placement.cost import CostRow, Currency, MonthlyCost
+from gxsim.analysis.placement.cost import CostRow
 from gxsim.analysis.placement.devices import DeviceRow, build_device_table
 from gxsim.analysis.placement.local_images import notes_on_images
 from gxsim.analysis.placement.place import BATCH_KINDS, Placed, place_case
@@ -76,28 +77,6 @@ if TYPE_CHECKING:  # These import the simulator, which a growth forecast does no
 SCHEDULED, PACKED, NEXT, REMOVED = "scheduler", "packing", "next best", "remove"
 REMOVED_IF_PACKED, PREEMPTING = "remove if packed", "preemption"
 DEFAULT_ARCH = "amd64"
-
-
-class MixRow(Row, frozen=True):
-    """The nodes to add or to remove, by shape and zone."""
-
-    plan: Annotated[
-        str,
-        "scheduler: kube-scheduler places every pod; packing: cheaper, if pods are packed; next best; "
-        "preemption: cheaper, if large pods get a higher priority; remove; remove if packed",
-        "Plan",
-    ]
-    shape: Annotated[str, "Machine type, name or CPU of the shape; for remove the name of the node", "Shape"]
-    zone: Annotated[str, "Its zone; empty: it has none", "Zone"]
-    nodes: Annotated[int, "How many", "Nodes"]
-    cpu_milli: Annotated[int, "Allocatable CPU of each", "CPU"]
-    memory_bytes: Annotated[int, "Allocatable memory of each", "Memory"]
-    cost_per_month: MonthlyCost
-    currency: Currency
-    option: Annotated[str, "The flag that applies it in place and whatif", "Option"]
-
-
-MIXES = TableSchema.of(MixRow, "mixes", given_by=("gxsim size",))
 
 
 class PackingRow(Row, frozen=True):

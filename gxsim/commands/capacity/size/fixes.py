@@ -24,7 +24,8 @@ from gxsim.analysis.capacity.pending_findings import (
     measure_pending_again,
 )
 from gxsim.analysis.capacity.sizing.load_changes import LOAD_CHANGES, LoadChanges
-from gxsim.analysis.capacity.sizing.result import MIXES, REMOVED, SCHEDULED, MixRow, Sizing
+from gxsim.analysis.capacity.sizing.mix_table import MIXES, MixRow
+from gxsim.analysis.capacity.sizing.result import REMOVED, SCHEDULED, Sizing
 from gxsim.analysis.edits.edits import list_changes
 from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.inputs.gap_needs import list_gap_needs

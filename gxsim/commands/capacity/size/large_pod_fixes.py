@@ -7,8 +7,9 @@ from gxsim.analysis.base.change import Change
 from gxsim.analysis.base.fix_table import Fix, Label, Measure, MeasuredFinding
 from gxsim.analysis.base.result import tables_by_name
 from gxsim.analysis.capacity.sizing.after_rollouts import ROLLOUT_SHORTAGES, LastingPlan, RolloutRisk
+from gxsim.analysis.capacity.sizing.mix_table import MixRow
 from gxsim.analysis.capacity.sizing.node_count_table import NODE_COUNT, CountReason
-from gxsim.analysis.capacity.sizing.result import PREEMPTING, REMOVED, SCHEDULED, MixRow, Sizing
+from gxsim.analysis.capacity.sizing.result import PREEMPTING, REMOVED, SCHEDULED, Sizing
 from gxsim.analysis.remediation.fixes import Shorthand, list_fix_changes, replicated_workloads
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.commands.capacity.size.concerns import SizeConcern

@@ -24,8 +24,9 @@ from gxsim.analysis.capacity.sizing.after_rollouts import (
     RolloutScreen,
     RolloutShortageRow,
 )
+from gxsim.analysis.capacity.sizing.mix_table import MIXES
 from gxsim.analysis.capacity.sizing.problem import SizingProblem
-from gxsim.analysis.capacity.sizing.result import MIXES, PREEMPTING, SCHEDULED, Sizing, build_mix_rows
+from gxsim.analysis.capacity.sizing.result import PREEMPTING, SCHEDULED, Sizing, build_mix_rows
 from gxsim.analysis.fit.outcomes import PendingPods
 from gxsim.analysis.placement.place import place_case
 from gxsim.kube.state import ClusterState

@@ -10,8 +10,9 @@ from msgspec import structs
 
 from gxsim.analysis.base.change import Change
 from gxsim.analysis.capacity.sizing.limit import surviving_nodes
+from gxsim.analysis.capacity.sizing.mix_table import MixRow
 from gxsim.analysis.capacity.sizing.problem import NO_ZONE, SizingProblem
-from gxsim.analysis.capacity.sizing.result import REMOVED, SCHEDULED, MixRow, Sizing
+from gxsim.analysis.capacity.sizing.result import REMOVED, SCHEDULED, Sizing
 from gxsim.analysis.fit.outcomes import PendingPods
 from gxsim.analysis.fit.sampling import FailureTolerance
 from gxsim.loader.nodes.prices import checked_price, format_money, monthly_cost

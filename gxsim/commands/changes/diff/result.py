@@ -9,7 +9,7 @@ from gxsim.analysis.base.verdict import Verdict, derive_verdict, fails_as_unknow
 from gxsim.analysis.comparison.placement_diff import (
     Difference,
 )
-from gxsim.analysis.edits.rollouts import InterruptedServiceRow
+from gxsim.analysis.edits.rollout_tables import InterruptedServiceRow
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.targets.exceptions import EXCEPTIONS, ExceptionRow, suggest_last_day

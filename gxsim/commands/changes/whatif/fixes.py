@@ -14,7 +14,7 @@ from gxsim.analysis.base.change import Change
 from gxsim.analysis.base.fix_table import Fix, Label, Measure, MeasuredFinding
 from gxsim.analysis.base.result import tables_by_name
 from gxsim.analysis.edits.revisions import Revision
-from gxsim.analysis.edits.rollouts import DRAIN_OBSTACLES
+from gxsim.analysis.edits.rollout_tables import DRAIN_OBSTACLES
 from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.outage.races import Outcome
 from gxsim.analysis.placement.refusal_fixes import advise_on_pool_refusals

@@ -38,6 +38,7 @@ from gxsim.commands.studies.sweep.metrics import (
 )
 from gxsim.commands.studies.sweep.tables import DIFFERENCES, PairedDifferenceRow
 from gxsim.errors import Argument, ScenarioError
+from gxsim.fabric.run_metrics import channel_metrics
 from gxsim.kube.state.rng_keys import get_draw_keys
 from gxsim.loader.case import Case
 from gxsim.loader.files.cache import shared_load_cache
@@ -65,7 +66,7 @@ from gxsim.simulation.results.ranges import (
 from gxsim.simulation.results.services import SERVICES
 from gxsim.simulation.results.uptime import UPTIME, services_without_pods
 from gxsim.simulation.results.workloads import WORKLOADS
-from gxsim.traffic.results.request_ranges import channel_metrics, path_metrics
+from gxsim.traffic.results.request_ranges import path_metrics
 from gxsim.util.progress import SIMULATE, step
 
 TOTAL = "Total"

@@ -29,6 +29,7 @@ from gxsim.fabric.capacity_tables import LEDGER_LIMIT
 from gxsim.fabric.elections import election_table
 from gxsim.fabric.inputs import LEDGER_INPUTS
 from gxsim.fabric.interruptions import interruption_table
+from gxsim.fabric.run_metrics import channel_metrics
 from gxsim.fabric.saturation import DURATION_S, LoadTestRow, saturation_sweep
 from gxsim.fabric.tables import get_channel_row
 from gxsim.loader.case import Case
@@ -41,7 +42,6 @@ from gxsim.model.spec.ledger import ANEW, ENVELOPE, GATEWAY, LOST, PERSISTENT
 from gxsim.simulation.dependencies.graph import CHANNEL
 from gxsim.simulation.results.ranges import RunMetrics
 from gxsim.simulation.results.scope import NamespaceScope, resolve_scope
-from gxsim.traffic.results.request_ranges import channel_metrics
 
 MEASURED_S = 60.0  # length of the baseline run that determines a channel's resources for a fit
 NO_ORDERER = "the input has no orderer of its ledgers; add the Fabric manifests"

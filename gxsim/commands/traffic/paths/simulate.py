@@ -43,7 +43,8 @@ from gxsim.simulation.results.health import HEALTH
 from gxsim.simulation.results.ranges import FAILED_REQUESTS, RANGES, RangeRow, RunMetrics
 from gxsim.simulation.results.scope import NamespaceScope, resolve_scope
 from gxsim.traffic.capacity import CPU
-from gxsim.traffic.results.placeholders import find_untimed_paths, hide_assumed_latency
+from gxsim.traffic.results.assumed_steps import find_untimed_paths
+from gxsim.traffic.results.placeholders import hide_assumed_latency
 from gxsim.traffic.results.request_failures import REQUEST_FAILURES, RequestFailures
 from gxsim.traffic.results.request_ranges import path_metrics
 from gxsim.traffic.results.retried import bridged_tables

@@ -21,7 +21,7 @@ from gxsim.commands.capacity.forecast.report.step_blocks import build_step_block
 from gxsim.commands.capacity.forecast.wording.months import Calendar
 from gxsim.report.capacity.added_demand import describe_caps, describe_floors
 from gxsim.report.capacity.extrapolation import describe_extrapolation
-from gxsim.report.capacity.large_pods import EVEN_GAPS, title_large_pods
+from gxsim.report.capacity.large_pods import EVEN_GAPS, describe_large_pods, title_large_pods
 from gxsim.report.capacity.load import (
     describe_coverage,
     describe_undecided_objectives,
@@ -64,6 +64,7 @@ def _report_growth(growth: PodGrowthForecast, fixes: Sequence[Fix]) -> Section:
     blocks = list(build_step_blocks(plan.actions, plan.timeline, Calendar.of(plan), fixes))
     if saving := growth.preemption_saving:  # It may change the first order.
         blocks.append(DatedBlock(min((dated.days for dated in blocks), default=0), _large_pod_block(saving, fixes)))
+        headline.append(describe_large_pods(saving, saving.planned - saving.nodes))
     if binding := growth.binding_excesses:  # Low requests only hide that nodes are due.
         blocks.append(DatedBlock(max((dated.days for dated in blocks), default=0), _excess_block(binding, fixes)))
     assumed: list[str] = [Detail(_describe_excess(excess)) for excess in growth.usage_excesses if excess not in binding]

@@ -8,7 +8,8 @@ from msgspec import structs
 from gxsim.analysis.base.fix_table import Fix, Label, select_fixes
 from gxsim.analysis.capacity.capacity_fixes import Concern
 from gxsim.analysis.capacity.sizing.limit import RESERVE
-from gxsim.analysis.capacity.sizing.result import REMOVED, SCHEDULED, MixRow, Sizing
+from gxsim.analysis.capacity.sizing.mix_table import MixRow
+from gxsim.analysis.capacity.sizing.result import REMOVED, SCHEDULED, Sizing
 from gxsim.analysis.placement.cost import REMOVED as REPLACED
 from gxsim.analysis.placement.cost import summarise_cost
 from gxsim.commands.capacity.size.concerns import SizeConcern

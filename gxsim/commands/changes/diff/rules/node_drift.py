@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.drain.node_removal import find_severe_loss, list_drifted_nodes
-from gxsim.analysis.edits.rollouts import DriftedNodeRow
+from gxsim.analysis.edits.rollout_tables import DriftedNodeRow
 from gxsim.commands.changes.review.base.change import ReviewedChange
 from gxsim.commands.changes.review.base.edits import at_path
 from gxsim.commands.changes.review.findings import ERROR, NODE_DRIFT, WARNING, Finding

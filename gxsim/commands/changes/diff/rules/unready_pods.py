@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.edits.rollouts import UnreadyRolloutRow
+from gxsim.analysis.edits.rollout_tables import UnreadyRolloutRow
 from gxsim.analysis.placement.admission_denials import describe_required_resources
 from gxsim.analysis.remediation.causes import ExceedsMemory, Preempted, Unschedulable, is_quota_full
 from gxsim.analysis.remediation.proposal import Proposal

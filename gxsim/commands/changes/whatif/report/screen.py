@@ -9,7 +9,7 @@ from gxsim.analysis.base.fix_table import list_fixes, select_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.comparison.moves import PENDING_LABEL
 from gxsim.analysis.comparison.placement_diff import Difference, count_worst_pending
-from gxsim.analysis.edits.rollouts import UNREADY_ROLLOUTS
+from gxsim.analysis.edits.rollout_tables import UNREADY_ROLLOUTS
 from gxsim.analysis.outage.races import Outcome, RaceRow, race_objects, races_in_namespace
 from gxsim.analysis.outage.user_harms import has_modelled_outage
 from gxsim.analysis.targets.stakes import Urgency

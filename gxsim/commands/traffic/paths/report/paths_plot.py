@@ -16,7 +16,7 @@ from gxsim.report.charts.canvas import Canvas, get_colour
 from gxsim.report.common.assumed import mark_assumed
 from gxsim.report.text.formatting import latency, listed, percent
 from gxsim.report.text.printable import printable_line
-from gxsim.traffic.results.placeholders import find_untimed_paths
+from gxsim.traffic.results.assumed_steps import find_untimed_paths
 from gxsim.traffic.results.tables import ALL, TrafficIntervalRow, WaterfallRow
 
 if TYPE_CHECKING:

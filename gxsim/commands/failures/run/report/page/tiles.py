@@ -2,11 +2,12 @@
 
 from itertools import accumulate
 
+import numpy as np
+
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.outage.lost_data import find_pvcs_without_pv
-from gxsim.analysis.scenario.data_loss import find_pods_on_failed_nodes
 from gxsim.analysis.scenario.result import Result
 from gxsim.commands.failures.run.report.node_grids import is_down_from_start
 from gxsim.commands.failures.run.report.summary import RunSummary
@@ -126,9 +127,18 @@ def _data_loss(summary: RunSummary) -> Tile:
         return Tile(title, counted(count, "workload"), f"emptyDir: {_names(summary, emptied)}", "warn")
     if moved := [impact for impact in summary.caused if impact.effect is Effect.LEAVES_FILES]:
         return Tile(title, "left behind", f"hostPath: {_names(summary, moved)}", "warn")
-    claims = find_pvcs_without_pv(result.state, result.case.cluster, sorted(find_pods_on_failed_nodes(result)))
+    claims = find_pvcs_without_pv(result.state, result.case.cluster, sorted(_find_pods_on_failed_nodes(result)))
     if why := why_data_is_unknown(result.state, len(claims)):
         return Tile(title, UNKNOWN, why, "warn")
     if unreachable := sum(volume.unreachable_s > 0 for volume in VOLUMES.read(summary.result.tables)):
         return Tile(title, "none", f"if the disks survive; {counted(unreachable, 'volume')} unreachable", "warn")
     return Tile(title, "none", "no volume is lost", "good")
+
+
+def _find_pods_on_failed_nodes(result: Result) -> set[int]:
+    """Return the rows of the pods that were on a node when it failed."""
+    timeline, pods = result.timeline, set[int]()
+    for failure in NODE_LOSSES.read(result.tables):
+        is_on_node = timeline.at("pod_node", failure.lost_s) == result.state.node_index[failure.node]
+        pods.update(np.flatnonzero(is_on_node & (timeline.at("pod_exists", failure.lost_s) > 0)).tolist())
+    return pods
