@@ -192,7 +192,7 @@ def test_a_loss_over_time_has_its_moments_and_the_outage_of_the_table(shop: Any)
     lines = drawn(answer)
     assert {
         "shop/cart",
-        f"down for {human_duration(answer.lost[0]['none_s'])}",
+        f"down for {human_duration(answer.lost[0].none_s)}",
         "2 of 3 at worst, 33% errors",
     } <= {*lines}
     assert {"detected", "evicted"} <= {line.split()[0] for line in lines}
