@@ -200,14 +200,14 @@ def ordered(folder: Path, replicas: int = 3, **model: object) -> list[Path]:
 @pytest.mark.slow
 def test_what_outlasts_a_loss_has_the_reason_that_holds_then(tmp_path: Path) -> None:
     (kv,) = gxsim.lose(ordered(tmp_path), list("xyz"), duration_s="20m").lost
-    assert "30m after repair" in str(kv["why"])
-    assert HELD.search(str(kv["why"]))
+    assert "30m after repair" in str(kv.why)
+    assert HELD.search(str(kv.why))
 
 
 @pytest.mark.slow
 def test_what_returns_with_its_node_has_no_such_reason(tmp_path: Path) -> None:
     (db,) = gxsim.lose(shop(tmp_path, need("web", "db")), "b", duration_s="20m").lost
-    assert "after repair" not in str(db["why"])
+    assert "after repair" not in str(db.why)
 
 
 @pytest.mark.slow
