@@ -332,8 +332,8 @@ def test_new_pods_take_as_long_to_be_ready_as_those_before_the_change(tmp_path: 
     (without,), (changed,) = (
         gxsim.lose(given, node, duration_s=3600).lost_workloads for given, node in ((files[0], "a"), (files, on))
     )
-    assert without["none_s"] > 200
-    assert changed["none_s"] == pytest.approx(without["none_s"], abs=15)
+    assert without.none_s > 200
+    assert changed.none_s == pytest.approx(without.none_s, abs=15)
 
 
 def test_a_manifest_that_replaces_all_pods_of_a_namespace_leaves_its_services_known(tmp_path: Path) -> None:

@@ -41,7 +41,7 @@ def write(folder: Path, *objects: dict[str, Any]) -> Path:
 def interrupted(answer: LossAnswer) -> dict[str, bool]:
     """Services and workloads without a ready pod for a while, and whether they come back while the loss lasts."""
     services = {row.service: row.none_to_s is not None for row in answer.lost}
-    return services | {row["workload"]: row["none_to_s"] is not None for row in answer.lost_workloads}
+    return services | {row.workload: row.none_to_s is not None for row in answer.lost_workloads}
 
 
 @pytest.mark.slow_variations

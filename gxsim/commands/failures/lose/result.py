@@ -3,7 +3,7 @@
 from collections import ChainMap
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Annotated, Any
+from typing import Annotated
 
 from gxsim.analysis.advice.lazy_fixes import LazyFixes
 from gxsim.analysis.advice.needs import with_needs
@@ -21,8 +21,8 @@ from gxsim.analysis.outage.lost_data import LocalVolumeRow
 from gxsim.analysis.outage.lost_files import EmptyDirRow, HostPathRow
 from gxsim.analysis.outage.missing_pods import MissingPodsRow
 from gxsim.analysis.outage.out_of_memory import OutOfMemoryRow
-from gxsim.analysis.outage.quorum_loss import LostQuorumRow, LostVoterRow
-from gxsim.analysis.outage.races import PENDING_AT_END, RACES, PendingAtEndRow, RaceRow
+from gxsim.analysis.outage.quorum_loss import LostQuorumRow, LostVoterRow, find_group_clients
+from gxsim.analysis.outage.races import POD_OUTCOMES, RACES, PendingAtEndRow, RaceRow, race_objects
 from gxsim.analysis.outage.webhook_rejections import WebhookRejectionRow
 from gxsim.analysis.placement.restart_tables import NotRestartableRow
 from gxsim.analysis.remediation.causes import Unavailability
@@ -36,7 +36,7 @@ from gxsim.kube.state.node_pools import PoolActivity
 from gxsim.loader.case import Case
 from gxsim.loader.scenario.targets import DOMAIN, LABELS, POOL, ObjectTarget
 from gxsim.model.base.object_ref import ObjectRef
-from gxsim.model.base.table import Column, Row, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.k8s.names import is_in_namespace
 from gxsim.model.k8s.node import ZONE_LABELS, zone_of
 from gxsim.model.k8s.node_pool import find_pool
@@ -83,14 +83,14 @@ from gxsim.simulation.storage.data_losses import DataLoss, data_recovery_table
 from gxsim.simulation.storage.replica_disks import UnrestoredVolume
 from gxsim.util.units import human_duration, listed
 
-WHY = Column("why", str, "Cause of the downtime; empty if there is none")
+WHY = "Cause of the downtime; empty if there is none"
 AREA_KINDS = ("Zone", "Region", DOMAIN, POOL)
 
 
 class ServiceAfterLossRow(ServiceEndpointsRow, frozen=True):
     """Downtime, degradation and undetected endpoint failures of each Service."""
 
-    why: Annotated[Reason | str, "Cause of the downtime; empty if there is none"]
+    why: Annotated[Reason | str, WHY]
 
 
 SERVICES_AFTER_LOSS = TableSchema.of(ServiceAfterLossRow, SERVICES.name, given_by=("gxsim lose",))
@@ -106,7 +106,7 @@ class UnselectedWorkloadRow(Row, frozen=True):
     none_s: Annotated[float, "Downtime: how long no pod is ready"]
     none_from_s: Annotated[float | None, "Start of the downtime; empty if there is none"]
     none_to_s: Annotated[float | None, "End of the downtime; empty if it is permanent"]
-    why: Annotated[Reason | str, WHY.meaning]
+    why: Annotated[Reason | str, WHY]
 
 
 WORKLOADS_WITHOUT_SERVICE = TableSchema.of(UnselectedWorkloadRow, "workloads_without_service", given_by=("gxsim lose",))
@@ -142,8 +142,6 @@ class LossAnswer(CommandResult):
         Ready pods and downtime of each workload that no Service selects.
     failing_objects
         Everything that goes down or may go down, with its root cause.
-    callers_of_groups
-        Non-members that the Model declares dependent on a consensus group.
     afterwards
         Why each Service or workload stays down after the repair.
     outlasting
@@ -172,8 +170,6 @@ class LossAnswer(CommandResult):
         HPA decisions since the failure.
     hurt_jobs
         CronJobs and standalone Jobs whose problems differ from the baseline.
-    played_s
-        The time at which the simulation ends.
     out_of_memory
         Pods that are OOMKilled or evicted under memory pressure.
     refused_by_webhooks
@@ -222,8 +218,6 @@ class LossAnswer(CommandResult):
         Workloads with pods that are Pending at the end.
     races
         Outcomes that depend on the order in which pods reach the scheduler.
-    contending
-        Workloads that compete for capacity which suffices for only some of them.
     partly_evicted
         Whether evictions stopped after only some of the failed nodes were emptied.
     on_new_nodes
@@ -242,10 +236,8 @@ class LossAnswer(CommandResult):
         Services and workloads whose start-up the failure interrupts.
     on_unknown_nodes
         Services and workloads whose pods the snapshot lacks.
-    down_as_placed
-        Those of ``on_unknown_nodes`` that go down if their pods run where gxsim places them.
     outages_as_placed
-        The downtime of ``down_as_placed``, as rows like those of ``services``.
+        The downtime of those that go down if their pods run where gxsim places them, as rows of ``services``.
     at
         The requested time of day; empty for an immediate failure.
     runs
@@ -275,7 +267,6 @@ class LossAnswer(CommandResult):
     services: Table[ServiceAfterLossRow]
     workloads: Table[UnselectedWorkloadRow]
     failing_objects: Table[FailingRow]
-    callers_of_groups: frozenset[str]
     afterwards: Mapping[str, str]
     outlasting: Mapping[str, str]
     returns: Table[RecoveryOrderRow]
@@ -290,7 +281,6 @@ class LossAnswer(CommandResult):
     cron_jobs: Table[CronJobRow]
     scalings: Table[ScalingRow]
     hurt_jobs: frozenset[str]
-    played_s: float
     out_of_memory: Table[OutOfMemoryRow]
     refused_by_webhooks: Table[WebhookRejectionRow]
     missing_pods: Table[MissingPodsRow]
@@ -299,9 +289,9 @@ class LossAnswer(CommandResult):
     node_losses: Table[NodeLossRow]
     pods: Table[PodFateRow]
     volumes: Table[LocalVolumeRow]
-    disk_losses: tuple[Impact, ...] = ()
-    unrestored_volumes: tuple[UnrestoredVolume, ...] = ()
-    has_unchecked_disks: bool = False
+    disk_losses: tuple[Impact, ...]
+    unrestored_volumes: tuple[UnrestoredVolume, ...]
+    has_unchecked_disks: bool
     host_paths: Table[HostPathRow]
     empty_dirs: Table[EmptyDirRow]
     required_paths: Mapping[str, Sequence[str]]
@@ -311,23 +301,21 @@ class LossAnswer(CommandResult):
     emptied: int
     control_plane_down: bool
     failing: Mapping[str, tuple[int, int]]
-    errors: Mapping[ObjectRef, ErrorSeries] = field(default_factory=dict, repr=False)
+    errors: Mapping[ObjectRef, ErrorSeries] = field(repr=False)
     anyway: tuple[str, ...]
-    pending: Table[PendingAtEndRow] = field(default_factory=lambda: PENDING_AT_END.build(()))
+    pending: Table[PendingAtEndRow]
     races: Table[RaceRow] = field(default_factory=lambda: RACES.build(()))
-    contending: tuple[str, ...] = ()
     partly_evicted: bool
     on_new_nodes: frozenset[str]
-    new_nodes: Table[NewNodeRow] | None = None
-    pool_refusals: Table[PoolRefusalRow] | None = None
-    on_unknown_pools: frozenset[str] = frozenset()
+    new_nodes: Table[NewNodeRow] | None
+    pool_refusals: Table[PoolRefusalRow] | None
+    on_unknown_pools: frozenset[str]
     beginning: InputSummary
     health: Health
     stopped: tuple[str, ...]
     starting: frozenset[str]
     on_unknown_nodes: tuple[str, ...]
-    down_as_placed: tuple[str, ...]
-    outages_as_placed: tuple[ServiceEndpointsRow, ...] = ()
+    outages_as_placed: tuple[ServiceEndpointsRow, ...]
     at: str = ""
     selector: LabelSelector | None = field(default=None, repr=False)
     runs: int = 1
@@ -348,6 +336,26 @@ class LossAnswer(CommandResult):
         """The causes of ``impacts``, each with what it takes down, worst first."""
         return self.judged.root_causes if self.judged else ()
 
+    @property
+    def played_s(self) -> float:
+        """The time at which the simulation ends."""
+        return self.health.timeline.horizon_s
+
+    @property
+    def callers_of_groups(self) -> frozenset[str]:
+        """Non-members that the Model declares dependent on a consensus group."""
+        return find_group_clients(self.health)
+
+    @property
+    def contending(self) -> tuple[str, ...]:
+        """Workloads that compete for capacity which suffices for only some of them."""
+        return tuple(sorted(race_objects(self.races, *POD_OUTCOMES)))
+
+    @property
+    def down_as_placed(self) -> tuple[str, ...]:
+        """The names in ``outages_as_placed``."""
+        return tuple(row.service for row in self.outages_as_placed)
+
     def propose_for_pending(self) -> Proposal | None:
         """Return the steps after which the failure leaves no pod Pending."""
         failure = self.unavailability
@@ -356,26 +364,7 @@ class LossAnswer(CommandResult):
     @property
     def unavailability(self) -> Unavailability:
         """The nodes that fail, as the search for fixes takes them."""
-        nodes = tuple(sorted({node for target in self.targets for node in target.nodes}))
-        is_area = any(target.kind in AREA_KINDS and target.kind != POOL for target in self.targets)
-        pool = next((target.name for target in self.targets if target.kind == POOL and len(target.nodes) > 1), "")
-        reclaimed = [self.state.nodes[node] for target in self.targets if target.is_reclaimed for node in target.nodes]
-        pools = (find_pool(self.state.cluster.node_pools, node) for node in reclaimed)
-        has_notice = any(handles_notices(self.state, spot_pool) for spot_pool in pools)
-        return Unavailability(
-            nodes,
-            is_area or self.selects_zone,
-            selector=self.selector,
-            pool=pool,
-            is_reclaim=bool(reclaimed),
-            has_notice=has_notice,
-        )
-
-    @property
-    def selects_zone(self) -> bool:
-        """True if the nodes were selected by their zone alone, so that a fix must survive the failure of a zone."""
-        keys = {requirement.key for requirement in self.selector.requirements} if self.selector else set()
-        return bool(keys) and keys.issubset(ZONE_LABELS)
+        return find_unavailability(self.state, self.targets, self.selector)
 
     @property
     def terminated_nodes(self) -> list[str]:
@@ -389,7 +378,7 @@ class LossAnswer(CommandResult):
     def final_state(self) -> FinalState:
         """The cluster at the end of the first run."""
         timeline = self.health.timeline
-        since_failure_s = timeline.horizon_s - self.lost_s
+        since_failure_s = self.played_s - self.lost_s
         if self.duration_s is None or self.duration_s >= since_failure_s:
             when = f"{human_duration(since_failure_s)} into the failure"
         else:
@@ -426,24 +415,22 @@ class LossAnswer(CommandResult):
     @property
     def taken_down(self) -> tuple[str, ...]:
         """The Services and workloads that the manifests applied to the snapshot take down before the failure."""
-        named = [name for name in (*self.beginning.taken_down, *self.stopped) if self._is_in_scope(name)]
+        named = [name for name in (*self.beginning.taken_down, *self.stopped) if is_in_namespace(name, self.namespace)]
         unready = [row.workload for row in self.workloads.records() if not row.ready_before]
         return (*named, *(name for name in unready if name in self.case.ran_before))
-
-    def _is_in_scope(self, name: str) -> bool:
-        return is_in_namespace(name, self.namespace)
 
     @property
     def lost(self) -> list[ServiceAfterLossRow]:
         """The rows of the Services that lose their last ready endpoint, longest downtime first."""
         excluded = {*self.anyway, *self.unready_before}
         rows = (row for row in self.services.records() if row.none_s > 0 and row.service not in excluded)
-        return sorted(rows, key=lambda row: (row.none_to_s is not None, -round(row.none_s / 60), row.service))
+        return sorted(rows, key=lambda row: (*_rank_downtime(row), row.service))
 
     @property
-    def lost_workloads(self) -> list[dict[str, Any]]:
+    def lost_workloads(self) -> list[UnselectedWorkloadRow]:
         """The rows of the workloads without a Service that lose their last ready pod, longest downtime first."""
-        return _rows_with_downtime(self.workloads, self.anyway)
+        rows = (row for row in self.workloads.records() if row.none_s > 0 and row.workload not in self.anyway)
+        return sorted(rows, key=lambda row: (*_rank_downtime(row), row.workload))
 
     @property
     def is_outage(self) -> bool:
@@ -489,11 +476,25 @@ class LossAnswer(CommandResult):
         return f"<Loss of {listed([target.name for target in self.targets])}; without a ready endpoint: {names}>"
 
 
-def _rows_with_downtime(table: Table, excluded: Sequence[str]) -> list[dict[str, Any]]:
-    """Return the rows with downtime, except for the *excluded* names, longest downtime first."""
-    name_column = next(iter(table.columns))
-    rows = [row for row in table.rows() if row["none_s"] > 0 and row[name_column] not in excluded]
-    return sorted(rows, key=lambda row: (row["none_to_s"] is not None, -round(row["none_s"] / 60), row[name_column]))
+def find_unavailability(
+    state: ClusterState, targets: Sequence[ObjectTarget], selector: LabelSelector | None
+) -> Unavailability:
+    """Describe the failure of *targets* for the search for fixes. *selector* chose them, if it is given."""
+    nodes = tuple(sorted({node for target in targets for node in target.nodes}))
+    keys = {requirement.key for requirement in selector.requirements} if selector else set()
+    selects_zone = bool(keys) and keys.issubset(ZONE_LABELS)
+    is_zonal = selects_zone or any(target.kind in AREA_KINDS and target.kind != POOL for target in targets)
+    pool = next((target.name for target in targets if target.kind == POOL and len(target.nodes) > 1), "")
+    reclaimed = [state.nodes[node] for target in targets if target.is_reclaimed for node in target.nodes]
+    has_notice = any(handles_notices(state, find_pool(state.cluster.node_pools, node)) for node in reclaimed)
+    return Unavailability(
+        nodes, is_zonal, selector=selector, pool=pool, is_reclaim=bool(reclaimed), has_notice=has_notice
+    )
+
+
+def _rank_downtime(row: ServiceAfterLossRow | UnselectedWorkloadRow) -> tuple[bool, int]:
+    """Sort permanent downtime first, and then the longest in whole minutes."""
+    return row.none_to_s is not None, -round(row.none_s / 60)
 
 
 def extract_failure_metrics(result: LossAnswer) -> RunMetrics:

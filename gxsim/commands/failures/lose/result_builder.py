@@ -6,7 +6,6 @@ The failure is not blamed for what also goes wrong in the baseline, a run of the
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property
-from typing import Any
 
 import numpy as np
 from msgspec import structs
@@ -35,12 +34,7 @@ from gxsim.analysis.outage.lost_files import (
 from gxsim.analysis.outage.missing_pods import missing_pods_table
 from gxsim.analysis.outage.out_of_memory import out_of_memory_table
 from gxsim.analysis.outage.outage_reasons import OutageReasons, find_endpoint_losses, find_uncertain_recoveries
-from gxsim.analysis.outage.quorum_loss import (
-    find_group_clients,
-    find_lost_quorums,
-    find_lost_voters,
-    find_workloads_with_hung_volumes,
-)
+from gxsim.analysis.outage.quorum_loss import find_lost_quorums, find_lost_voters, find_workloads_with_hung_volumes
 from gxsim.analysis.outage.races import pending_at_end_table
 from gxsim.analysis.outage.simulated_failure import SimulatedFailure
 from gxsim.analysis.outage.webhook_rejections import webhook_rejections_table
@@ -103,7 +97,7 @@ from gxsim.simulation.results.scalings import scaling_table
 from gxsim.simulation.results.scope import is_in_scope
 from gxsim.simulation.results.services import ServiceEndpointsRow, service_table
 from gxsim.simulation.results.workloads import node_failure_table
-from gxsim.simulation.storage.replica_disks import ReplicaDisks
+from gxsim.simulation.storage.replica_disks import ReplicaDisks, UnrestoredVolume
 from gxsim.util.units import human_duration
 
 KINDS_WITH_PODS = (OutageKind.SERVICE, OutageKind.WORKLOAD)
@@ -200,6 +194,7 @@ class ResultBuilder:
         }
         new_nodes, refusals = pool_tables(state) or (None, None)
         refusals = refusals and refusals.keep(lambda row: self._is_in_scope(row.workload))
+        unrestored, has_unchecked_disks = self._check_replica_disks()
         return LossAnswer(
             new_nodes=new_nodes,
             pool_refusals=refusals,
@@ -207,7 +202,6 @@ class ResultBuilder:
             health=self.failure.health,
             outages=tuple(outage for outage in outages if outage.is_certain),
             on_unknown_nodes=unknown,
-            down_as_placed=tuple(row.service for row in as_placed),
             outages_as_placed=as_placed,
             case=case,
             state=self.failure.start.state,
@@ -232,7 +226,6 @@ class ResultBuilder:
                 lambda row: row.time_s >= lost_s and self._is_in_scope(row.workload)
             ),
             hurt_jobs=find_affected_jobs(self.failure, jobs, cron_jobs),
-            played_s=self.timeline.horizon_s,
             out_of_memory=out_of_memory_table(self.failure),
             refused_by_webhooks=webhook_rejections_table(self.failure),
             missing_pods=self.failure.derive(missing_pods_table),
@@ -241,7 +234,8 @@ class ResultBuilder:
             node_losses=node_failure_table(self.timeline),
             pods=self.failure.pods.keep(lambda row: self._is_in_scope(row.workload)),
             disk_losses=self._find_disk_losses(),
-            **self._check_replica_disks(),
+            unrestored_volumes=unrestored,
+            has_unchecked_disks=has_unchecked_disks,
             volumes=self.data_loss.local_volumes_table(),
             host_paths=host_paths_table(self.failure),
             required_paths=self.data_loss.required_paths_by_workload(),
@@ -259,7 +253,6 @@ class ResultBuilder:
             errors=self._errors.collect_series(self.failure.namespace),
             anyway=down_in_baseline,
             failing_objects=failing,
-            callers_of_groups=find_group_clients(self.failure.health),
             afterwards=self._reasons_after_repair(failing, workloads, workload_pods),
             outlasting=self._reasons_after_endpoint_recovery(failing, services),
             returns=self._recovery_order_table(),
@@ -520,18 +513,15 @@ class ResultBuilder:
         losses = DiskContents(self.failure.start.state, self.failure.case.model).lose(self.failure.nodes)
         return tuple(impact for impact in losses if impact.severity is None and self._is_in_scope(impact.name))
 
-    def _check_replica_disks(self) -> dict[str, Any]:
-        """Return the fields that say whether Longhorn can restore the replicas of nodes that stay down."""
+    def _check_replica_disks(self) -> tuple[tuple[UnrestoredVolume, ...], bool]:
+        """Return the volumes whose replicas Longhorn cannot restore, and whether the input lacks disks to tell."""
         state = self.failure.start.state
         if self.failure.duration_s is not None or not len(self.failure.nodes):
-            return {}
+            return (), False
         disks = ReplicaDisks(state, self.failure.case.objects)
         failed = {state.nodes[node].name for node in self.failure.nodes}
-        unrestored = disks.find_unrestored(failed)
-        return {
-            "unrestored_volumes": tuple(volume for volume in unrestored if self._is_in_scope(volume.claim)),
-            "has_unchecked_disks": any(map(self._is_in_scope, disks.list_unchecked(failed))),
-        }
+        unrestored = tuple(volume for volume in disks.find_unrestored(failed) if self._is_in_scope(volume.claim))
+        return unrestored, any(map(self._is_in_scope, disks.list_unchecked(failed)))
 
     def _is_in_scope(self, name: str) -> bool:
         return is_in_namespace(name, self.failure.namespace)

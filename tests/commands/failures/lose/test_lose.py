@@ -445,7 +445,7 @@ def test_a_terminating_pod_on_another_node_is_no_replica(shop: Path, node: str, 
 
 def test_a_workload_without_a_service_counts_like_one(shop: Path) -> None:
     answer = gxsim.lose(shop, "node-1")
-    assert [row["workload"] for row in answer.lost_workloads] == ["shop/mailer"]
+    assert [row.workload for row in answer.lost_workloads] == ["shop/mailer"]
 
 
 def test_without_a_duration_the_node_stays_away(shop: Path) -> None:

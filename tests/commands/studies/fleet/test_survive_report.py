@@ -173,7 +173,7 @@ def test_workloads_without_a_service_stop_as_in_lose(tmp_path: Path) -> None:
     bare = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "bare"}, "spec": spec}
     path = written(tmp_path, [mailer, spread, bare, pinned_app("never", cpu="9")[0]])
     answer = gxsim.survive(path, sizes=1, owner_label="team", score=False)
-    by_lose = [tuple(row["workload"] for row in gxsim.lose(path, name).lost_workloads) for name in "abc"]
+    by_lose = [tuple(row.workload for row in gxsim.lose(path, name).lost_workloads) for name in "abc"]
     assert answer.matrix.columns["failing_workloads"] == by_lose == [("default/mailer",), ("default/bare",), ()]
     assert answer.matrix.columns["owners"] == [("post",), (), ()]
     assert not answer.is_safe
