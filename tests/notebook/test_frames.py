@@ -109,7 +109,7 @@ def test_a_misplaced_keyword_is_explained(cluster):
 @pytest.mark.slow
 def test_size_takes_a_number_as_growth():
     cluster = gxsim.cluster(WEB, node_shapes=node("a"))
-    assert cluster.size(node("b"), growth=3).answer.grown == (2, 6)
+    assert len(cluster.size(node("b"), growth=3).answer.state.bound_pods()) == 6
 
 
 def test_schedulers_are_compared_on_pods_that_already_run():

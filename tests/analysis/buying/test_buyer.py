@@ -104,7 +104,7 @@ def test_the_nodes_are_enough_even_if_they_join_after_the_manifests_are_applied(
     nodes = [b.node(f"n{number}", cpu=cpu) for number, cpu in enumerate("488")]
     workloads = [b.deployment(f"shop/w{number}", 2, cpu=cpu) for number, cpu in enumerate(["1500m", "3", "1500m"])]
     # One node would do if it were there first, and the scheduler spread the pods over it.
-    assert gxsim.size(write(*nodes, *workloads), "cpu=4,memory=8Gi", survive="node").counts == (2,)
+    assert gxsim.size(write(*nodes, *workloads), "cpu=4,memory=8Gi", survive="node").addition.counts == (2,)
 
 
 def test_headroom_needs_a_node_for_a_pod_that_is_pending_today(write):

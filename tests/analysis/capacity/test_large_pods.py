@@ -41,13 +41,13 @@ def test_only_pods_that_may_use_the_new_nodes_are_large(new_node, expected):
 def test_size_names_no_large_pod_if_preemption_saves_nothing(tmp_path):
     objects = b.snapshot(*NODES, *app("db", "abc", "3"), *app("web", "abc", "100m"))
     sizing = gxsim.size(b.write_list(tmp_path / "cluster.json", objects), scale="db=5")
-    assert (sum(sizing.counts), sizing.preemption_saving) == (2, None)
+    assert (sizing.added_nodes, sizing.preemption_saving) == (2, None)
 
 
 def test_size_searches_only_once_without_large_pods(monkeypatch):
     monkeypatch.delattr("gxsim.commands.capacity.size.large_pods.let_preempt")
     sizing = gxsim.size(b.snapshot(*NODES, *app("web", "abc" * 4, "900m")), scale="web=21")
-    assert (sum(sizing.counts), sizing.preemption_saving, sizing.fragile_workloads) == (2, None, ())
+    assert (sizing.added_nodes, sizing.preemption_saving, sizing.fragile_workloads) == (2, None, ())
 
 
 @pytest.fixture

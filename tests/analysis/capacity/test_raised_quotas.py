@@ -17,7 +17,7 @@ def write_cluster(folder, replicas):
 @pytest.mark.parametrize(("replicas", "added"), [(10, 0), (12, 1)])
 def test_the_rejected_pods_get_nodes_and_are_still_reported(tmp_path, replicas, added):
     result = gxsim.size(write_cluster(tmp_path, replicas), survive="node")
-    assert (sum(result.counts), result.verdict) == (added, Verdict.DEGRADED)
+    assert (result.added_nodes, result.verdict) == (added, Verdict.DEGRADED)
     assert list(result.beginning.refused.columns["missing"]) == [replicas - 4]
     assert {name: amount.value for name, amount in result.required_quotas["shop/team"].items()} == {
         "requests.cpu": replicas
@@ -37,12 +37,12 @@ def test_a_snapshot_gets_the_pods_that_its_controllers_have_yet_to_create(tmp_pa
         quota = b.resource("ResourceQuota", "shop/team", spec={"hard": {"requests.cpu": quota_cpus}})
         objects = b.snapshot(*NODES, quota, *b.running(b.deployment("shop/web", cpu="1"), ["large"] * 4))
         result = gxsim.size(b.write_list(tmp_path / "cluster.json", objects), scale="web=20", survive="node=0")
-        return sum(result.counts), len(result.state.bound_pods())
+        return result.added_nodes, len(result.state.bound_pods())
 
     assert count_nodes("6") == count_nodes("20") == (1, 20)
 
 
 def test_the_rejected_pods_grow_too(tmp_path):
     result = gxsim.size(write_cluster(tmp_path, 10), growth="20%", survive="node")
-    assert (sum(result.counts), result.required_quotas["shop/team"]["requests.cpu"].value) == (1, 12)
+    assert (result.added_nodes, result.required_quotas["shop/team"]["requests.cpu"].value) == (1, 12)
     assert list(result.beginning.refused.columns["missing"]) == [6]

@@ -66,4 +66,4 @@ def test_a_pool_with_an_accepted_miss_takes_no_pods_of_removed_nodes(write):
 
 def test_size_removes_nothing_while_a_reserve_is_missed(write):
     result = gxsim.size(write(*ONE_ZONE, WEB), suite=build_suite("cpu_percent(*, zone) < 80"))
-    assert (len(result.missed_reserves), result.rows_of("remove")) == (1, [])
+    assert (len(result.reserve_check.missed), result.rows_of("remove")) == (1, [])

@@ -19,7 +19,7 @@ def app(name, on, cpu, **options):
 
 def size(objects, **options):
     sizing = gxsim.size(objects, survive="node", **options)
-    return sum(sizing.counts), sizing.redundancy_saving
+    return sizing.added_nodes, sizing.redundancy_saving
 
 
 def test_nodes_for_replicas_in_two_zones_are_spare():

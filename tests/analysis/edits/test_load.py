@@ -104,4 +104,4 @@ def test_growth_beyond_max_replicas_is_in_the_verdict(tmp_path):
     assert gxsim.forecast(case, growth="20%/month").verdict is Verdict.AT_RISK
     sized = gxsim.size(case, growth="2x")
     assert [(cap.hpa.max_replicas, cap.wanted) for cap in sized.replica_caps] == [(8, 12)]
-    assert (sized.verdict, sized.grown) == (Verdict.AT_RISK, (6, 12))
+    assert (sized.verdict, sized.added.replicas) == (Verdict.AT_RISK, 6)

@@ -97,7 +97,7 @@ def one_large_pod(**pod_spec):
 @pytest.mark.slow
 def test_capacity_that_rollouts_would_fill_is_a_warning_and_no_purchase():
     sizing = gxsim.size(one_large_pod(), survive="node")
-    assert (sum(sizing.counts), sizing.fragile_workloads, sizing.preemption_saving) == (1, ("shop/db",), None)
+    assert (sizing.added_nodes, sizing.fragile_workloads, sizing.preemption_saving) == (1, ("shop/db",), None)
 
 
 def test_only_new_nodes_places_the_manifests_afresh():
@@ -113,7 +113,7 @@ def test_the_smaller_count_suffices_with_a_real_priority_class(tmp_path, command
     def plan(objects):
         if command == "size":
             sizing = gxsim.size(objects, survive="node", growth="2x")
-            return sum(sizing.counts), sizing.preemption_saving
+            return sizing.added_nodes, sizing.preemption_saving
         forecast = gxsim.forecast(objects, growth="26%/month", horizon_days=92)
         bought = sum(step.nodes for step in forecast.plan.steps if step.kind is StepKind.NODES)
         return bought, forecast.capacity.demand.preemption_saving
@@ -166,7 +166,7 @@ def with_mirror(replicas, web_pods):
 )
 def test_workers_are_sized_although_a_workload_needs_a_control_plane_node(replicas, web_pods, nodes, lacking, harm):
     sizing = gxsim.size(with_mirror(replicas, web_pods), survive="node")
-    assert (sum(sizing.counts), sizing.control_plane_workloads, sizing.harm) == (nodes, lacking, harm)
+    assert (sizing.added_nodes, sizing.control_plane_workloads, sizing.harm) == (nodes, lacking, harm)
     assert sizing.passed == (replicas < 4)
 
 

@@ -75,7 +75,7 @@ def test_all_commands_need_the_same_nodes_today(tmp_path, short_losses):
             "headroom": headroom.needs_nodes,
             "advise": gxsim.advise(case, most=1, tries=1).needs_nodes,
         }
-        counts[seed, has_proxy] = (sum(sizing.counts), planned)
+        counts[seed, has_proxy] = (sizing.added_nodes, planned)
         accepted += any(level.is_missed and level.is_accepted for level in sizing.reserves)
 
     assert {seed: answers for seed, answers in needs.items() if len(set(answers.values())) > 1} == {}
@@ -140,9 +140,9 @@ def test_the_plan_lacks_only_the_spare_nodes_of_autoscaled_pools(tmp_path):
     for seed in SEEDS:
         path = b.write_list(tmp_path / f"{seed}.json", autoscaled_cluster(random.Random(seed)))
         sizing = gxsim.size(path, survive="node")
-        needed = sum(sizing.counts) - sizing.spare_nodes
+        needed = sizing.added_nodes - sizing.spare_nodes
         assert count_planned_today(path) == needed, seed
-        assert count_planned_today(path, autoscaling=False) == sum(sizing.counts), seed
+        assert count_planned_today(path, autoscaling=False) == sizing.added_nodes, seed
         headroom = gxsim.headroom(path)
         assert headroom.needs_nodes == sizing.needs_nodes, seed
         assert (count_fixed(headroom.pending_fix).total() if headroom.pending_fix else 0) == needed, seed
@@ -158,7 +158,7 @@ def test_a_node_is_not_spare_if_the_limit_of_its_pool_forbids_the_autoscaler_to_
     for limit in ("8", "12"):
         objects = [*nodes, fixed, *karpenter, pools.node_pool(limits={"cpu": limit}), *pools.app("web", ["n0", "n1"])]
         sizing = gxsim.size(b.write_list(tmp_path / f"{limit}.json", objects), "cpu=4,memory=8Gi", survive="node")
-        spare_nodes[limit] = (sum(sizing.counts), sizing.spare_nodes)
+        spare_nodes[limit] = (sizing.added_nodes, sizing.spare_nodes)
     assert spare_nodes == {"8": (1, 0), "12": (1, 1)}
 
 
@@ -173,8 +173,8 @@ def test_control_plane_nodes_are_never_bought_for_workloads(tmp_path, toleration
     assert [step.kind for step in forecast.plan.steps] == [StepKind.DECIDE]
     assert GapReason.NO_REQUESTS not in [gap.reason for gap in forecast.gaps]
     sizing = gxsim.size(case)
-    assert (sizing.counts, sizing.lacks_shapes, sizing.passed) == ((), True, False)
-    assert gxsim.size(case, "cpu=8,memory=8Gi").counts == (1,)
+    assert (sizing.addition, sizing.no_fit.lacks_shapes, sizing.passed) == (None, True, False)
+    assert gxsim.size(case, "cpu=8,memory=8Gi").addition.counts == (1,)
 
 
 def test_growth_needs_the_same_quota_in_size_and_headroom(tmp_path):

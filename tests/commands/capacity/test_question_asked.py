@@ -44,7 +44,7 @@ def test_size_holds_the_replicas_above_the_maximum_of_an_hpa(change):
     result = gxsim.size(autoscaled_web(), **change)
     [cap] = result.replica_caps
     assert result.rests_on_other_changes
-    assert (cap.hpa.max_replicas, cap.wanted, sum(result.counts), result.verdict) == (4, 14, 1, Verdict.AT_RISK)
+    assert (cap.hpa.max_replicas, cap.wanted, result.added_nodes, result.verdict) == (4, 14, 1, Verdict.AT_RISK)
     assert "not scaled as requested" not in screen(result)
 
 
@@ -80,19 +80,19 @@ def pool_with_spare():
 )
 def test_new_nodes_keep_the_spare_one(options, count):
     result = gxsim.size(pool_with_spare(), SHAPE, **options)
-    assert (sum(result.counts), result.verdict) == (count, Verdict.OK)
+    assert (result.added_nodes, result.verdict) == (count, Verdict.OK)
 
 
 def test_a_pool_without_a_spare_node_gets_none():
     result = gxsim.size(
         [*nodes("8", "6", labels=GROUP), *web(*["n0", "n1"] * 3, cpu="2")], SHAPE, replace_pool="general"
     )
-    assert (sum(result.counts), result.loses_spare_node) == (2, False)
+    assert (result.added_nodes, result.loses_spare_node) == (2, False)
 
 
 def test_a_spare_node_that_the_shapes_do_not_allow_is_a_risk():
     result = gxsim.size(pool_with_spare(), f"{SHAPE},max=2", replace_pool="general")
-    assert (sum(result.counts), result.loses_spare_node, result.verdict) == (2, True, Verdict.AT_RISK)
+    assert (result.added_nodes, result.loses_spare_node, result.verdict) == (2, True, Verdict.AT_RISK)
 
 
 @pytest.mark.parametrize(("delivered", "bought"), [((), 3), (f"{SHAPE},count=2@2026-02", 1)])

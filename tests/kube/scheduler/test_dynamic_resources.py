@@ -142,7 +142,7 @@ def test_commands_count_devices(tmp_path):
     assert gxsim.whatif(path, scale="ml/infer=6").more_waiting() == 2
     assert gxsim.whatif(path, scale="ml/infer=6", add_node="like=a").more_waiting() == 0
     assert gxsim.whatif(path, set="ml/infer:spec.template.spec.containers[0].image=example/infer:2").more_waiting() == 0
-    assert gxsim.size(path, survive="node").counts == (1,)
+    assert gxsim.size(path, survive="node").addition.counts == (1,)
 
 
 @pytest.mark.parametrize(

@@ -112,7 +112,7 @@ def test_a_pod_that_waits_for_the_volume_of_a_departed_pod_starts(grace_ends_s, 
 
 
 def test_an_edit_does_not_bring_the_departed_pod_back():
-    assert sum(gxsim.size(rollout(), set="deployment/web:metadata.labels.team=shop").counts) == 0
+    assert gxsim.size(rollout(), set="deployment/web:metadata.labels.team=shop").added_nodes == 0
 
 
 def test_unsettle_returns_the_pods_as_recorded():

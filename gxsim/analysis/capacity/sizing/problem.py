@@ -11,6 +11,7 @@ from functools import cache, cached_property, partial
 from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
+from msgspec import structs
 from numpy.typing import NDArray
 
 from gxsim.analysis.buying.buyer import NodeBuyer, ReserveCut
@@ -27,14 +28,13 @@ from gxsim.analysis.capacity.sizing.control_plane_pods import find_control_plane
 from gxsim.analysis.capacity.sizing.idle_table import IDLE_PARTS
 from gxsim.analysis.capacity.sizing.limit import LOSS, NODE_SELECTION_FILTERS, RESERVE, LimitFinder, SizeLimit
 from gxsim.analysis.capacity.sizing.mix_search import MixSearch, MixSearchResult
-from gxsim.analysis.capacity.sizing.mix_table import MIXES
 from gxsim.analysis.capacity.sizing.node_count_table import NODE_COUNT
 from gxsim.analysis.capacity.sizing.orders import CheckedPlan, OrderCheck, OrderScreen, find_safe_mix
 from gxsim.analysis.capacity.sizing.repacking import unbind_movable_pods
 from gxsim.analysis.capacity.sizing.result import (
-    PACKING,
     REMOVED,
     SCHEDULED,
+    NoFittingNodes,
     Sizing,
     addition_to_sizing,
     build_mix_rows,
@@ -154,8 +154,9 @@ class SizingProblem:
         """Return how many of the nodes that *answer* adds suffice without spare replicas, if that is fewer."""
         if answer.state is None or answer.is_interrupted or not (answer.needs_nodes and any(answer.survive)):
             return None
+        assert answer.addition is not None
         search = self._search(*self._build_offers(answer.survive))
-        return search.find_redundancy_saving(answer.state, answer.counts, answer.survive)
+        return search.find_redundancy_saving(answer.state, answer.addition.counts, answer.survive)
 
     def find_blocked_replacements(self, answer: Sizing) -> Table | None:
         """Tabulate the replacements that Terminating pods keep Pending, if the plan *answer* survives failures."""
@@ -183,31 +184,30 @@ class SizingProblem:
         limits = PoolLimits(self._case.cluster, offers)
         if answer.is_enough:
             return replace(answer, pool_limits=limits.check_removal([row.shape for row in answer.records_of(REMOVED)]))
-        broken = limits.check_addition(answer.counts) if answer.counts else POOL_LIMITS.build(())
+        broken = limits.check_addition(answer.addition.counts) if answer.addition else POOL_LIMITS.build(())
         if len(broken):
             answer = self._solve_within(limits, offers, notes, answer)
-        unknown = limits.notes(answer.counts) if answer.counts else ()
+        unknown = limits.notes(answer.addition.counts) if answer.addition else ()
         return replace(answer, pool_limits=broken, beginning=answer.beginning.with_notes(unknown))
 
     def _solve_within(
         self, limits: PoolLimits, offers: Sequence[Offer], notes: Sequence[Note], cheapest: Sizing
     ) -> Sizing:
         """Find a plan that keeps the *limits*, which the *cheapest* plan breaks. Its state is None if there is none."""
-        best, caps = cheapest, limits.cap_each()
+        best, caps, missed_reserves = cheapest, limits.cap_each(), len(cheapest.reserve_check.missed)
         for is_relaxed in (True, False):  # At first, each shape may use up its pool's limit by itself.
             capped = [offer._replace(max_nodes=cap) for offer, cap in zip(offers, caps, strict=True)]
             answer = self._search(capped, notes).solve(cheapest.survive) if any(caps) else None
-            if answer is None or answer.state is None or len(answer.missed_reserves) > len(cheapest.missed_reserves):
+            if answer is None or answer.addition is None or len(answer.reserve_check.missed) > missed_reserves:
                 break
-            if not len(limits.check_addition(answer.counts)):
+            if not len(limits.check_addition(answer.addition.counts)):
                 return answer if is_relaxed else replace(answer, bound=best.bound)
-            best, caps = answer, limits.cap_together(answer.counts)
+            best, caps = answer, limits.cap_together(answer.addition.counts)
         return Sizing(
-            mixes=MIXES.build(()),
-            packing=PACKING.build(()),
             beginning=cheapest.beginning,
             survive=cheapest.survive,
             present=cheapest.present,
+            no_fit=NoFittingNodes(),
             bound=cheapest.bound,
             limit=cheapest.limit if cheapest.limit and cheapest.limit.kind == RESERVE else None,
             is_interrupted=bool(answer and answer.is_interrupted),
@@ -416,12 +416,8 @@ class _OfferSearch:
             return answer
         today = self._reserves.measure(self._present[1]) if self._offers.present else []
         check = self._reserves.check(answer.state, {level.reserve.argument for level in today})
-        return replace(
-            answer,
-            reserves=tuple(check.levels),
-            unmatched_reserves=tuple(check.unmatched),
-            hidden_pools=tuple(find_hidden_pools(answer.state, self._reserves.expectations)),
-        )
+        hidden_pools = tuple(find_hidden_pools(answer.state, self._reserves.expectations))
+        return replace(answer, reserve_check=check, hidden_pools=hidden_pools)
 
     @cached_property
     def _present_cuts(self) -> list[ReserveCut]:
@@ -479,13 +475,12 @@ class _OfferSearch:
             limit = None
         if plan.bound is None and limit and limit.kind == LOSS:  # a single node, and no failure was requested
             limit = None
-        answer = removal_to_sizing(
-            plan, nodes, tolerance, summarise_placement(placed, notes).with_change(state, plan.state), prices
-        )
+        summary = summarise_placement(placed, notes).with_change(state, plan.state)
+        jobs = set[str]().union(*find_running_jobs(state, [nodes[node].name for node in plan.nodes]).values())
+        answer = removal_to_sizing(plan, nodes, tolerance, summary, prices, jobs)
         if checked := plan.orders or self._present_orders.get(tolerance):
             checked = replace(checked, removed=answer.records_of(REMOVED))
             answer = replace(answer, order_check=OrderCheck(recommended=checked))
-        jobs = set[str]().union(*find_running_jobs(state, [nodes[node].name for node in plan.nodes]).values())
 
         @cache
         def place_today() -> Placed:
@@ -504,14 +499,7 @@ class _OfferSearch:
             answer = replace(answer, idle=idle, node_counts=(node_count,))
         if plan.nodes and any(pool.autoscaler for pool in case.cluster.node_pools):
             kept_nodes = SCALE_DOWN.deferred(lambda: find_kept_nodes(place_today(), plan.nodes))
-        return replace(
-            answer,
-            scale_down=kept_nodes,
-            limit=limit,
-            interrupted_jobs=tuple(sorted(jobs)),
-            refusal=plan.refusal,
-            verification=plan.verification,
-        )
+        return replace(answer, scale_down=kept_nodes, limit=limit, verification=plan.verification)
 
     def _plan_addition(self, tolerance: FailureTolerance, notes: list[Note]) -> Sizing:
         """Find the cheapest nodes to add so that *tolerance* is survived."""
@@ -527,23 +515,23 @@ class _OfferSearch:
             finder = LimitFinder(answer.shortage.state, self._case.profile, tolerance, self._ignored)
             limit = finder.for_shortage(answer.shortage)
             return replace(answer, limit=limit) if limit and limit.setting else answer
-        if answer.state is None or result.scheduled is None or result.is_interrupted:
+        if answer.state is None or answer.addition is None or result.is_interrupted:
             return answer
+        counts = answer.addition.counts
         finder = LimitFinder(answer.state, self._case.profile, tolerance, self._ignored)
-        has_other_shapes = any(
-            packed and not scheduled for packed, scheduled in zip(result.packed or (), result.scheduled, strict=False)
-        )
+        has_other_shapes = any(packed and not count for packed, count in zip(result.packed or (), counts, strict=False))
         shortage = None if has_other_shapes else result.shortage
-        limit = finder.for_shortage(shortage) if shortage else finder.for_mix(self._running, result.scheduled)
-        if limit is None and (reserve := find_binding_reserve(cuts, result.scheduled)):
+        limit = finder.for_shortage(shortage) if shortage else finder.for_mix(self._running, counts)
+        if limit is None and (reserve := find_binding_reserve(cuts, counts)):
             limit = SizeLimit(RESERVE, reserve.text)
         probe, waiting = self._probe, set(answer.waiting_pods)
         unpinned = (group for group in probe.groups if not is_pinned(probe.state, group, to_zone=tolerance.zone))
         reserves_capacity = result.bound > 0 and any(
             probe.state.pod_key(pod) in waiting for group in unpinned for pod in group.pods
         )
-        spare_nodes = sum(result.scheduled) - sum(self._drop_spares(result.scheduled, costs, cuts, tolerance))
-        answer = replace(answer, limit=limit, keeps_room=reserves_capacity, spare_nodes=spare_nodes)
+        spare_nodes = sum(counts) - sum(self._drop_spares(counts, costs, cuts, tolerance))
+        addition = structs.replace(answer.addition, keeps_room=reserves_capacity, spare_nodes=spare_nodes)
+        answer = replace(answer, limit=limit, addition=addition)
         hold = self._describe_hold(answer, result.avoided)
         node_counts = _defer_node_counts(answer, self._ignored, hold, is_replacement=self._is_replacement)
         return replace(answer, node_counts=node_counts)
@@ -561,14 +549,12 @@ class _OfferSearch:
         """Return the pods that lack a node in a cluster without a worker to copy."""
         placed, _ = self._present
         return Sizing(
-            mixes=MIXES.build(()),
-            packing=PACKING.build(()),
             beginning=summarise_placement(placed, notes),
             survive=tolerance,
             present=self._offers.present,
             bound=math.inf,
             shortage=self._find_present_shortage(tolerance),
-            lacks_shapes=True,
+            no_fit=NoFittingNodes(lacks_shapes=True),
         )
 
     def _find_cheapest_mix(self, costs: Floats, tolerance: FailureTolerance) -> _Addition:
@@ -751,12 +737,12 @@ def _defer_node_counts(
 
     Each has its own search, so that the screen pays only for the first. For *hold*, see ``SurplusSearch``.
     """
-    state, case, present, tolerance = answer.state, answer.planned, answer.present, answer.survive
+    state, addition, present, tolerance = answer.state, answer.addition, answer.present, answer.survive
     assert state is not None
-    assert case is not None
+    assert addition is not None
 
     def count(*, has_new_nodes: bool) -> Table:
-        cluster = SizedCluster(case, state, state, (), tolerance, ignored, weigh_nodes(state.nodes))
+        cluster = SizedCluster(addition.case, state, state, (), tolerance, ignored, weigh_nodes(state.nodes))
         pools = find_pools(state) if is_replacement else find_enlarged_pools(state, present)
         pools = [pool for pool in pools if (max(pool.nodes) >= present) == has_new_nodes]
         return count_nodes(SurplusSearch(cluster, pools, hold if has_new_nodes else "the plan does not size this pool"))

@@ -9,6 +9,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Annotated, Any
 
 import numpy as np
+from msgspec import Struct, structs
 
 from gxsim.analysis.after.final_state import FinalState
 from gxsim.analysis.base.fix_table import FIXES
@@ -101,6 +102,41 @@ class PlannedReserveRow(Row, frozen=True):
 
 
 RESERVES = TableSchema.of(PlannedReserveRow, "reserves", given_by=("gxsim size",))
+
+
+class NodesToAdd(Struct, frozen=True, kw_only=True):
+    """The outcome of a search if new nodes make all pods fit."""
+
+    counts: Counts  # by offer
+    case: Case  # the input with these nodes
+    spare_nodes: int = 0
+    empty_spares: Sequence[MixRow] = ()
+    keeps_room: bool = False  # whether the bound reserves capacity for some of the ``waiting_pods``
+
+
+class NodesToRemove(Struct, frozen=True, kw_only=True):
+    """The outcome of a search if the existing nodes are enough, even if none of them can go."""
+
+    most_saved: float | None  # None if they lack capacity for a node failure
+    refusal: str = ""  # why no further node can be removed, if the cause is not a shortage
+    interrupted_jobs: tuple[str, ...] = ()  # Jobs with a running pod on a node that can be removed
+    withheld_nodes: int = 0
+
+
+class NoFittingNodes(Struct, frozen=True, kw_only=True):
+    """The outcome of a search if no set of the offered nodes is enough."""
+
+    lacks_shapes: bool = False  # whether no shape was given, and there is no worker to copy
+    is_at_max: bool = False  # whether a shape has reached its max
+    fits_no_node: bool = False  # whether the pods of the shortage do not even fit on an empty node
+
+
+class SizeArguments(Struct, frozen=True, kw_only=True):
+    """What the user has asked ``size``, as far as the verdict and the advice depend on it."""
+
+    options: tuple[Option, ...] = ()  # those that a suggested command repeats
+    has_changes: bool = False  # to the cluster or its replicas
+    has_survive: bool = False  # The targets of a Suite do not count, because the verification judges them.
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -218,13 +254,17 @@ class Sizing(CommandResult):
         that exceed a bound which the cluster as a whole keeps.
     """
 
-    mixes: Table[MixRow]
-    packing: Table[PackingRow]
+    mixes: Table[MixRow] = field(default_factory=lambda: MIXES.build(()))
+    packing: Table[PackingRow] = field(default_factory=lambda: PACKING.build(()))
     beginning: InputSummary
     survive: FailureTolerance
     present: int
+    arguments: SizeArguments = field(default=SizeArguments(), repr=False)
     state: ClusterState | None = None
-    plans_nodes: bool = True
+    # A search for nodes sets exactly one of these three.
+    addition: NodesToAdd | None = field(default=None, repr=False, compare=False)
+    removal: NodesToRemove | None = None
+    no_fit: NoFittingNodes | None = None
     replaced_pool: str = ""
     replaced_nodes: int = 0
     cost: Table[CostRow] | None = None
@@ -232,27 +272,14 @@ class Sizing(CommandResult):
     is_priced: bool = False
     price_dates: tuple[str, ...] = ()
     bound: float = 0.0
-    most_saved: float | None = None
-    withheld_nodes: int = 0
-    spare_nodes: int = 0
     demand: RequestTotal | None = None  # what the pods request, if there are no nodes to plan and no usage is asked for
-    lacks_shapes: bool = False  # whether no shape was given, and there is no worker to copy
-    is_enough: bool = False  # whether the existing nodes are enough
-    is_at_most: bool = False  # whether a shape has reached its max and is still not enough
-    fits_no_node: bool = False  # whether the pods of the shortage do not even fit on an empty node
     shortage: PendingPods | None = None
     is_interrupted: bool = False
     limit: SizeLimit | None = None
     overuse: Overuse | None = None  # on the recommended nodes
-    refusal: str = ""  # why no further node can be removed, if the cause is not a shortage
-    interrupted_jobs: tuple[str, ...] = ()  # Jobs with a running pod on a node that can be removed
-    grown: tuple[int, int] | None = None  # all replicas, before and after growth
     added: AddedDemand | None = None  # by ``growth``
-    keeps_room: bool = False  # whether the bound reserves capacity for some of the ``waiting_pods``
     not_replaced: Mapping[str, str] = field(default_factory=dict)  # why replacement pods are rejected, by workload
     is_loss_asked: bool = False  # if False, ``survive`` is only the default N-1 margin for removals
-    counts: tuple[int, ...] = field(default=(), repr=False)  # the recommended nodes to add, by shape
-    empty_spares: Sequence[MixRow] = field(default=(), repr=False)
     pool_limits: Table[PoolLimitRow] | None = None
     replica_caps: tuple[ReplicaCap, ...] = ()
     replica_floors: tuple[ReplicaCap, ...] = ()
@@ -269,12 +296,10 @@ class Sizing(CommandResult):
     verification: SavingVerification | None = field(default=None, repr=False)
     load_factors: tuple[float, float] | None = None
     currencies: tuple[str, ...] = ()
-    planned: Case | None = field(default=None, repr=False, compare=False)  # the input with the nodes to add
     resilience: Table | None = None
     levels: Mapping[str, Sizing] = field(default_factory=dict, repr=False)
     shape_plans: Table | None = None
-    reserves: tuple[ReserveLevel, ...] = field(default=(), repr=False, compare=False)
-    unmatched_reserves: tuple[Expectation, ...] = ()
+    reserve_check: ReserveCheck = field(default=ReserveCheck(), repr=False, compare=False)
     hidden_pools: tuple[ReserveLevel, ...] = field(default=(), repr=False, compare=False)
     case: Case | None = field(default=None, repr=False, compare=False)  # the input, before any change
     changed: Case | None = field(default=None, repr=False, compare=False)  # the input, after all changes
@@ -291,7 +316,6 @@ class Sizing(CommandResult):
     order_check: OrderCheck | None = field(default=None, repr=False)
     blocked_replacements: Table[BlockedReplacementRow] | None = None
     pinned_outages: Table[PinnedOutageRow] | None = None
-    is_survival_asked: bool = False  # by the argument ``survive``; the verification judges the targets of a Suite
     unplaceable: tuple[str, ...] = ()
     local_volumes: tuple[str, ...] = ()
     drain_blockers: tuple[str, ...] = ()
@@ -300,8 +324,44 @@ class Sizing(CommandResult):
     pending_fix: Proposal | None = None
     waits_for_new_node: bool = False
     fixes: Table = field(default_factory=lambda: FIXES.build(()), repr=False, compare=False)
-    options: tuple[Option, ...] = field(default=(), repr=False)  # those of the question that another one repeats
-    is_changed: bool = False  # whether the question has changed the cluster or its replicas
+
+    @property
+    def plans_nodes(self) -> bool:
+        return any((self.addition, self.removal, self.no_fit))
+
+    @property
+    def spare_nodes(self) -> int:
+        return self.addition.spare_nodes if self.addition else 0
+
+    @property
+    def empty_spares(self) -> Sequence[MixRow]:
+        return self.addition.empty_spares if self.addition else ()
+
+    @property
+    def most_saved(self) -> float | None:
+        return self.removal.most_saved if self.removal else None
+
+    @property
+    def withheld_nodes(self) -> int:
+        return self.removal.withheld_nodes if self.removal else 0
+
+    @property
+    def reserves(self) -> tuple[ReserveLevel, ...]:
+        return tuple(self.reserve_check.levels)
+
+    @property
+    def unmatched_reserves(self) -> tuple[Expectation, ...]:
+        return tuple(self.reserve_check.unmatched)
+
+    @property
+    def is_enough(self) -> bool:
+        """True if no node needs to be added."""
+        return self.removal is not None
+
+    @property
+    def added_nodes(self) -> int:
+        """The number of nodes that the plan adds."""
+        return sum(self.addition.counts) if self.addition else 0
 
     @property
     def final_state(self) -> FinalState:
@@ -310,7 +370,7 @@ class Sizing(CommandResult):
             raise ScenarioError(
                 "size", "there is no plan, and so no cluster afterwards; the answer says what is missing"
             )
-        case = self.planned or self.changed
+        case = self.addition.case if self.addition else self.changed
         return FinalState(case=case, state=self.state, when="with the plan", case_before=self.case, notes=self.notes)
 
     @property
@@ -358,7 +418,7 @@ class Sizing(CommandResult):
         """The share of the new nodes that preemption would save by their cost, as a number of them."""
         if self.preemption_saving is None:
             return 0.0
-        return round(sum(self.counts) * (1 - self.cost_of(PREEMPTING) / self.cost_of(SCHEDULED)), 6)
+        return round(self.added_nodes * (1 - self.cost_of(PREEMPTING) / self.cost_of(SCHEDULED)), 6)
 
     @property
     def rests_on_other_changes(self) -> bool:
@@ -379,15 +439,6 @@ class Sizing(CommandResult):
         if self.shortage is None or self.case is None:
             return None
         return propose_for_bound_pod(self.shortage, self.case.model)
-
-    @property
-    def reserve_check(self) -> ReserveCheck:
-        return ReserveCheck(self.reserves, self.unmatched_reserves)
-
-    @property
-    def missed_reserves(self) -> list[ReserveLevel]:
-        """The pools that miss their reserve, because the offered nodes cannot keep it."""
-        return self.reserve_check.missed
 
     @property
     def required_quotas(self) -> RequiredQuotas:
@@ -431,7 +482,7 @@ class Sizing(CommandResult):
             self.lacks_n_minus_1,
             self.depends_on_order,
             self.loses_spare_node,
-            self.is_survival_asked and self.pinned_outages,
+            self.arguments.has_survive and self.pinned_outages,
             self.replica_caps,
             self.overload,
         )
@@ -450,7 +501,7 @@ class Sizing(CommandResult):
             self.control_plane_workloads,
         )
         verdict = derive_verdict(
-            is_blocked=self.plans_nodes and self.state is None,
+            is_blocked=self.no_fit is not None,
             is_degraded=not self.passed,
             is_at_risk=any(risks),
             is_uncertain=self.lacks_usage or len(self.currencies) > 1 or self.unchecked_failures > 0,
@@ -472,8 +523,7 @@ class Sizing(CommandResult):
     @property
     def planned_nodes(self) -> int:
         """The number of nodes that the known pods need."""
-        added = sum(entry.nodes for entry in self.records_of(SCHEDULED))
-        return int(self.present + added - len(self.records_of(REMOVED)) - self.withheld_nodes)
+        return self.present + self.added_nodes - len(self.records_of(REMOVED)) - self.withheld_nodes
 
     @property
     def withholds_removal(self) -> bool:
@@ -518,9 +568,8 @@ class Sizing(CommandResult):
         """True if nodes were found on which every pod is admitted, is scheduled and can attach its volumes."""
         is_rejected = len(self.beginning.refused) or (self.is_loss_asked and self.not_replaced)
         exceeds_quota = self.added and self.added.quotas
-        has_plan = self.state is not None or not self.plans_nodes
         is_pending = any(self.control_plane_workloads.values())
-        return has_plan and not (is_rejected or exceeds_quota or is_pending) and not self.unattached
+        return not (self.no_fit or is_rejected or exceeds_quota or is_pending or self.unattached)
 
     @property
     def unattached(self) -> list[str]:
@@ -536,7 +585,9 @@ class Sizing(CommandResult):
         """
         if self.is_enough:
             return self.most_saved is not None and is_at_bound(self.cost_of(REMOVED), self.most_saved)
-        return self.state is not None and not self.keeps_room and is_at_bound(self.cost_of(SCHEDULED), self.bound)
+        if self.addition is None or self.addition.keeps_room:
+            return False
+        return is_at_bound(self.cost_of(SCHEDULED), self.bound)
 
     @property
     def waiting_pods(self) -> list[str]:
@@ -560,19 +611,20 @@ class Sizing(CommandResult):
 
     def without_removals(self) -> Sizing:
         """Return the result without its advice to remove nodes. Their number is kept, because it gives a bound."""
-        if not self.is_enough:
+        if self.removal is None:
             return self
+        removed = self.records_of(REMOVED)
         return replace(
             self,
             mixes=MIXES.build(()),
             packing=PACKING.build(()),
             pool_limits=None,
             idle=None,
-            node_counts=() if self.records_of(REMOVED) else self.node_counts,
+            node_counts=() if removed else self.node_counts,
             scale_down=None,
-            order_check=None if self.records_of(REMOVED) else self.order_check,
-            rollout_risk=None if self.records_of(REMOVED) else self.rollout_risk,
-            withheld_nodes=len(self.records_of(REMOVED)),
+            order_check=None if removed else self.order_check,
+            rollout_risk=None if removed else self.rollout_risk,
+            removal=structs.replace(self.removal, withheld_nodes=len(removed)),
         )
 
     def rows_of(self, plan: str) -> Sequence[Mapping[str, Any]]:
@@ -634,10 +686,12 @@ def removal_to_sizing(
     survive: FailureTolerance,
     beginning: InputSummary,
     prices: Sequence[Price],
+    jobs: Iterable[str],
 ) -> Sizing:
     """Convert a *removal_plan* for the existing *nodes* into a Sizing.
 
-    *beginning* summarises the input. *prices* is empty if the search counted nodes instead of costs.
+    *beginning* summarises the input. *prices* is empty if the search counted nodes instead of costs. The *jobs* run on
+    the nodes that go.
     """
     plans = ((REMOVED, removal_plan.nodes), (REMOVED_IF_PACKED, removal_plan.packed))
     chosen = ((plan, nodes[row]) for plan, rows in plans for row in rows)
@@ -654,8 +708,9 @@ def removal_to_sizing(
         price_dates=_price_dates(
             nodes if prices else [nodes[row] for row in (*removal_plan.nodes, *removal_plan.packed)]
         ),
-        most_saved=removal_plan.bound,
-        is_enough=True,
+        removal=NodesToRemove(
+            most_saved=removal_plan.bound, refusal=removal_plan.refusal, interrupted_jobs=tuple(sorted(jobs))
+        ),
         shortage=removal_plan.shortage,
         is_interrupted=removal_plan.is_interrupted,
     )
@@ -667,9 +722,10 @@ def addition_to_sizing(
     """Convert the *result* of a search for nodes to add into a Sizing."""
     rows = partial(build_mix_rows, offers)
     placed = result.placed or place_case(offers.case(result.largest or [1] * len(offers.offers)))
-    tried = zip(offers.offers, result.largest or (), strict=False)
-    # If no node survives, a shape's max is not the cause.
-    has_nodes = result.shortage is None or bool(surviving_nodes(result.shortage.state).any())
+    addition = None
+    if result.scheduled:
+        counts = tuple(map(int, result.scheduled))
+        addition = NodesToAdd(counts=counts, case=placed.case, empty_spares=rows(SCHEDULED, result.empty_spares))
     return Sizing(
         mixes=MIXES.build(
             [*rows(SCHEDULED, result.scheduled), *rows(PACKED, result.packed), *rows(NEXT, result.runner_up)]
@@ -678,19 +734,24 @@ def addition_to_sizing(
         beginning=summarise_placement(placed, notes),
         survive=survive,
         present=offers.present,
-        state=reschedule_stranded_pods(placed.state, placed.case.profile) if result.scheduled else None,
+        state=reschedule_stranded_pods(placed.state, placed.case.profile) if addition else None,
+        addition=addition,
+        no_fit=None if addition else _explain_no_fit(result, offers),
         is_priced=bool(prices),
         price_dates=_price_dates(offer.node for offer in offers.offers),
         currencies=tuple(sorted({price.currency for offer in offers.offers if (price := checked_price(offer.node))})),
-        planned=placed.case,
         bound=result.bound,
-        counts=tuple(map(int, result.scheduled or ())),
-        empty_spares=rows(SCHEDULED, result.empty_spares),
         shortage=result.shortage,
-        is_at_most=has_nodes and any(count == offer.max_nodes for offer, count in tried),
         is_interrupted=result.is_interrupted,
-        fits_no_node=result.fits_no_node,
     )
+
+
+def _explain_no_fit(result: MixSearchResult, offers: Offers) -> NoFittingNodes:
+    tried = zip(offers.offers, result.largest or (), strict=False)
+    # If no node survives, a shape's max is not the cause.
+    has_nodes = result.shortage is None or bool(surviving_nodes(result.shortage.state).any())
+    is_at_max = has_nodes and any(count == offer.max_nodes for offer, count in tried)
+    return NoFittingNodes(is_at_max=is_at_max, fits_no_node=result.fits_no_node)
 
 
 def _build_reserve_table(levels: Sequence[ReserveLevel]) -> Table[PlannedReserveRow]:

@@ -224,9 +224,9 @@ def _plan_new_cluster(case: Case, question: PlanQuestion, horizon_days: int) -> 
     sizing = SizingProblem(case, shapes, None, new_nodes=False, reserves=Reserves.from_suite(suite)).solve(tolerance)
     if sizing is None:
         raise ScenarioError(Argument("survive", "zone"), f"{NO_ZONE}; give one, such as zone=a")
-    if sizing.state is None or sizing.planned is None:
+    if sizing.addition is None:
         return None
-    today = place_case(sizing.planned)
+    today = place_case(sizing.addition.case)
     plan = forecast_pod_growth(today, question, horizon_days, survive=tolerance, suite=suite).plan
     # Once no node helps, the number of nodes no longer follows the demand.
     stuck = [step.month for step in plan.steps if step.kind is StepKind.DECIDE and not step.cause.failure]

@@ -155,14 +155,14 @@ def _advise_on_node_failure(result: Sizing, question: SizeQuestion) -> Iterator[
     assert state is not None
     assert case is not None
     if proposal is None:
-        command = gxsim_command("size", Option("--survive", "node"), *result.options)
+        command = gxsim_command("size", Option("--survive", "node"), *result.arguments.options)
         yield Fix(
             Label.TO_DO, "Add the nodes that the command below finds.", (Concern.NODE_FAILURE,), commands=(command,)
         )
         return
 
     def ask(changed: ChangedCluster) -> TrialReply:
-        again = question.change(changed.changes) if result.is_changed else changed.case
+        again = question.change(changed.changes) if result.arguments.has_changes else changed.case
         placed = place_case(scale_to_recorded_peak(again))
         return TrialReply(tables_by_name(measure_pending_again(placed.state, again.profile, changed.findings)))
 

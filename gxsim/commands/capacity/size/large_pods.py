@@ -46,7 +46,7 @@ def explain_large_pods(
     if answer.state is None or answer.is_interrupted or answer.lacks_n_minus_1:
         return answer
     # Empty spares already avoid what large pods cost. A second search would get credit for ignoring limits.
-    if sum(answer.counts) > 1 and not (answer.empty_spares or answer.pool_limits):
+    if answer.added_nodes > 1 and not (answer.empty_spares or answer.pool_limits):
         answer = _add_preemption_saving(answer, answer.state, case, pose)
     if answer.depends_on_order:
         return answer
@@ -79,7 +79,7 @@ def _add_preemption_saving(
     return replace(
         answer,
         mixes=MIXES.build([*answer.mixes.records(), *build_mix_rows(screen.offers, PREEMPTING, counts)]),
-        preemption_saving=PreemptionSaving(workloads, sum(answer.counts), by_shape),
+        preemption_saving=PreemptionSaving(workloads, answer.added_nodes, by_shape),
     )
 
 
@@ -103,7 +103,7 @@ def _find_rollout_risk(answer: Sizing, screen: RolloutScreen) -> RolloutRisk | N
 
     @cache
     def find_plan(preempting: tuple[str, ...]) -> LastingPlan | None:
-        counts = screen.find_lacking_nodes(state, answer.counts, preempting)
+        counts = screen.find_lacking_nodes(state, answer.addition.counts if answer.addition else (), preempting)
         if counts is None:
             return None
         rows = build_mix_rows(screen.offers, SCHEDULED, counts)

@@ -49,7 +49,7 @@ def size_for_load(
         if not found and suite.objectives and not answer.is_interrupted:
             from gxsim.analysis.capacity.load_objectives import keep_missed_objectives  # start-up time
 
-            if keep_missed_objectives(reliever, answer.planned or case, suite):
+            if keep_missed_objectives(reliever, answer.addition.case if answer.addition else case, suite):
                 found = reliever.find_reliefs(placer, 1.0, attempt=attempt)
         raises = [relief for relief in found if relief.lever is not Lever.DECIDE]
         reliefs += [relief for relief in found if relief.lever is Lever.DECIDE]
@@ -79,7 +79,7 @@ def qualify_for_load(answer: Sizing, case: Case, suite: Suite) -> Sizing:
     from gxsim.analysis.capacity.load_objectives import notes_on_objectives  # start-up time
 
     removed = [row.shape for row in answer.records_of(REMOVED)]
-    notes = list(notes_on_objectives(answer.planned or case, removed, suite))
+    notes = list(notes_on_objectives(answer.addition.case if answer.addition else case, removed, suite))
     return replace(answer, beginning=answer.beginning.with_notes(notes))
 
 

@@ -13,7 +13,7 @@ from gxsim.analysis.capacity.capacity_fixes import (
 )
 from gxsim.analysis.capacity.pool_limits import CLUSTER_RESOURCES
 from gxsim.analysis.capacity.requests.request_holds import HoldReason
-from gxsim.analysis.capacity.sizing.result import REMOVED, Sizing
+from gxsim.analysis.capacity.sizing.result import REMOVED, NoFittingNodes, Sizing
 from gxsim.analysis.capacity.sizing.verification import CheckDoubt, list_new_overloads
 from gxsim.analysis.fit.outcomes import PendingPods
 from gxsim.analysis.placement.blocker_labels import list_blockers, resource_label
@@ -71,12 +71,12 @@ def advise_on_obstacles(result: Sizing) -> Iterator[Fix]:
     if result.depends_on_order and not result.lacks_n_minus_1:
         yield _to_do(SizeConcern.ORDER, "Give these pods a higher PriorityClass, so that they are scheduled first.")
     yield from advise_on_stuck_pods(result.unplaceable)
-    yield from advise_on_pinned_outages(result.pinned_outages if result.is_survival_asked else None)
+    yield from advise_on_pinned_outages(result.pinned_outages if result.arguments.has_survive else None)
     yield from _advise_on_usage(result)
     yield from _advise_on_verification(result)
     yield from _advise_on_reserves(result)
-    if result.plans_nodes and result.state is None:
-        yield from _advise_on_no_fit(result)
+    if result.no_fit:
+        yield from _advise_on_no_fit(result, result.no_fit)
 
 
 def _advise_on_usage(result: Sizing) -> Iterator[Fix]:
@@ -86,7 +86,7 @@ def _advise_on_usage(result: Sizing) -> Iterator[Fix]:
         yield _from_proposal(SizeConcern.OVERLOAD, proposal)
     if overuse := result.overuse:
         text = f"Raise the {resource_label(overuse.resource)} requests to what the pods use, and size again."
-        commands = [] if result.usage else [gxsim_command("size", Option("--usage"), *result.options)]
+        commands = [] if result.usage else [gxsim_command("size", Option("--usage"), *result.arguments.options)]
         yield _to_do(SizeConcern.OVERUSE, text, *commands)
     reasons = [row.reason for row in result.request_decisions.records()] if result.request_decisions else []
     if result.lacks_usage or HoldReason.SHORT_USAGE in reasons:
@@ -116,7 +116,7 @@ def _advise_on_verification(result: Sizing) -> Iterator[Fix]:
 
 
 def _advise_on_reserves(result: Sizing) -> Iterator[Fix]:
-    for level in result.missed_reserves[:1]:
+    for level in result.reserve_check.missed[:1]:
         yield _to_do(Concern.RESERVE, _describe_reserve_fix(level))
     if result.reserve_check.unknown:
         yield Fix(Label.NEEDS, f"A zone ({ZONE}) for every node and shape.", (Concern.RESERVE,))
@@ -139,7 +139,7 @@ def _describe_reserve_fix(level: ReserveLevel) -> str:
     return Sentence(f"Offer more {resource}{pool}{where} with ", SHAPE, f", or lower the {resource} requests.")
 
 
-def _advise_on_no_fit(result: Sizing) -> Iterator[Fix]:
+def _advise_on_no_fit(result: Sizing, no_fit: NoFittingNodes) -> Iterator[Fix]:
     """Yield the limit, setting or shape without which no nodes fit all pods."""
     for text in _describe_limits(result, "Raise", "limit"):
         yield _to_do(SizeConcern.NO_FIT, text)
@@ -153,7 +153,7 @@ def _advise_on_no_fit(result: Sizing) -> Iterator[Fix]:
         if proposal:
             yield _from_proposal(SizeConcern.NO_FIT, proposal)
         else:
-            yield _to_do(SizeConcern.NO_FIT, _describe_shape_fix(result, shortage))
+            yield _to_do(SizeConcern.NO_FIT, _describe_shape_fix(no_fit, shortage, has_packing=len(result.packing) > 0))
     elif HOSTNAME in selector:
         text = f"Remove the nodeSelector that pins {shortage.workload} to {selector[HOSTNAME]}."
         yield _to_do(SizeConcern.NO_FIT, text)
@@ -162,13 +162,13 @@ def _advise_on_no_fit(result: Sizing) -> Iterator[Fix]:
         yield _to_do(SizeConcern.NO_FIT, Sentence(f"Add {labels} to a ", SHAPE, "."))
 
 
-def _describe_shape_fix(result: Sizing, shortage: PendingPods) -> str:
+def _describe_shape_fix(no_fit: NoFittingNodes, shortage: PendingPods, *, has_packing: bool) -> str:
     """Return the advice for when no mix of the offered node shapes fits the Pending pods in *shortage*."""
-    if result.lacks_shapes:
+    if no_fit.lacks_shapes:
         return Sentence("Choose the workers to add, such as with ", Option("--shape", "m6i.xlarge"), ".")
-    if len(result.packing):
+    if has_packing:
         return Sentence("Repack the pods with ", gxsim_command("optimise"), ", or add other shapes with ", SHAPE, ".")
-    if result.is_at_most:
+    if no_fit.is_at_max:
         return Sentence("Raise max= in a ", SHAPE, ", or add another shape.")
     error = shortage.reason.fit_error if shortage.reason else None
     counts = error.blocking if error else ()
@@ -214,7 +214,7 @@ def list_steps_before_removal(result: Sizing) -> Iterator[Fix]:
     """Yield what to do before the spare nodes are removed by hand."""
     for text in _describe_limits(result, "First lower", "minimum"):
         yield _to_do(SizeConcern.REMOVAL, text)
-    if jobs := result.interrupted_jobs:
+    if result.removal and (jobs := result.removal.interrupted_jobs):
         yield _to_do(SizeConcern.REMOVAL, f"First wait for the running Jobs on these nodes: {listed(jobs, MAX_NAMES)}.")
 
 

@@ -200,7 +200,7 @@ def _level_row(name: str, level: Sizing) -> ResilienceRow:
         [state.nodes[node] for node in np.flatnonzero(state.node_exists).tolist()],
         added=level.records_of(SCHEDULED),
         removed=level.records_of(REMOVED),
-        proven=None if level.is_enough and level.most_saved is None else level.is_proven,
+        proven=None if level.lacks_n_minus_1 else level.is_proven,
         limited_by=(limit.name or limit.kind) if limit else "",
     )
 

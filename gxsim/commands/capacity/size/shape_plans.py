@@ -52,12 +52,12 @@ def _build_row(shape: str, plan: Sizing) -> ShapePlanRow:
     if plan.state is None:
         why_not = explain_no_plan(plan)
         return ShapePlanRow(shape=shape, nodes=None, cost_per_month=None, currency="", proven=None, why_not=why_not)
-    problems = [level.describe_miss() for level in plan.missed_reserves]
+    problems = [level.describe_miss() for level in plan.reserve_check.missed]
     if plan.verification and plan.verification.added:
         problems.append(str(plan.verification.added))
     return ShapePlanRow(
         shape=shape,
-        nodes=sum(entry.nodes for entry in added),
+        nodes=plan.added_nodes,
         cost_per_month=total_monthly_cost(added),
         currency=added[0].currency if added else "",
         proven=plan.is_proven if added else None,

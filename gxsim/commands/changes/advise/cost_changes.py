@@ -238,13 +238,13 @@ def _explain_no_removal(sizing: Sizing) -> str:
             lack += f" if {shortage.lost} fails"
     if sizing.state is None:
         return f"{lack or 'pods stay Pending'}, however many nodes there are"
-    if not sizing.is_enough:
-        more = counted(sum(row.nodes for row in sizing.records_of(SCHEDULED)), "more node")
+    if sizing.removal is None:
+        more = counted(sizing.added_nodes, "more node")
         if sizing.limit and sizing.limit.kind == RESERVE:
             return f"the cluster needs {more} to keep {sizing.limit.name}"
         return f"the cluster needs {more} to survive a failure without Pending pods"
-    if sizing.refusal:
-        return f"with one node fewer, {sizing.refusal}"
+    if sizing.removal.refusal:
+        return f"with one node fewer, {sizing.removal.refusal}"
     if lack:
         return f"{lack} already" if sizing.most_saved is None else f"with one node fewer, {lack}"
     limit = sizing.limit

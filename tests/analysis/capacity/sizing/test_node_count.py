@@ -69,7 +69,7 @@ def test_another_pool_keeps_its_nodes_and_takes_no_pods():
     objects = b.snapshot(*build_pool("web", [4, 2]), *build_pool("spare", [8, 8]), *anywhere)
     result = gxsim.size(objects, apply=[build_app("new", 6, "1")])
     assert result.sized_node_count.columns["pool"][0] == "web"
-    assert sum(read_counts(result).values()) == pytest.approx(2 + sum(result.counts), abs=0.02)
+    assert sum(read_counts(result).values()) == pytest.approx(2 + result.added_nodes, abs=0.02)
     assert "kept" in read_counts(result, "spare")
 
 

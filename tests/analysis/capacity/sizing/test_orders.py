@@ -101,7 +101,7 @@ def test_plain_size_says_that_only_some_orders_survive_a_node_failure():
 
 def test_nodes_are_added_until_every_order_fits():
     result = gxsim.size(tight_cluster(), survive="node")
-    assert (result.verdict, sum(result.counts), result.depends_on_order) == (Verdict.AT_RISK, 1, False)
+    assert (result.verdict, result.added_nodes, result.depends_on_order) == (Verdict.AT_RISK, 1, False)
     assert list_checks(result) == [("smaller", 3, False), ("recommended", 4, True)]
     assert_fits_screen(screen(result))
 
@@ -120,14 +120,14 @@ def two_tight_nodes():
 @pytest.mark.slow
 def test_a_plan_that_fits_in_one_order_gets_more_nodes():
     result = gxsim.size(two_tight_nodes(), "cpu=2100m,memory=8Gi", survive="node")
-    assert (result.counts, result.is_proven) == ((2,), False)
+    assert (result.addition.counts, result.is_proven) == ((2,), False)
     assert list_checks(result) == [("smaller", 3, False), ("recommended", 4, True)]
 
 
 @pytest.mark.slow
 def test_the_headline_says_if_no_plan_holds_in_every_order():
     result = gxsim.size(two_tight_nodes(), "cpu=2100m,memory=8Gi,max=1", survive="node")
-    assert (result.counts, result.order_check.workloads) == ((1,), ["shop/api"])
+    assert (result.addition.counts, result.order_check.workloads) == ((1,), ["shop/api"])
     assert "shop/api" in size_answer(result).headline
 
 
@@ -150,7 +150,7 @@ def test_a_node_that_only_some_orders_need_is_not_removed(survive):
     result = gxsim.size(cluster, survive=survive)
     removed = [row["shape"] for row in result.rows_of("remove")]
     assert (result.verdict, removed) == (Verdict.OK, [])
-    assert "shop/api" in result.refusal
+    assert "shop/api" in result.removal.refusal
 
 
 @pytest.mark.slow

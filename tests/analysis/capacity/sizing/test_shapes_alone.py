@@ -18,5 +18,5 @@ def test_a_shape_is_tried_alone_if_its_price_or_its_capacity_differs(monkeypatch
     monkeypatch.setattr(_OfferSearch, "_try_shape_alone", record)
     cluster = [b.node("a", cpu="1"), b.node("b", cpu="2"), b.deployment("shop/web", 7, cpu="1")]
     result = gxsim.size(cluster, ["name=first,memory=8Gi,cpu=4,price=1", f"name=other,memory=8Gi,{other}"])
-    assert sum(result.counts) == 1
+    assert result.added_nodes == 1
     assert len(tried) == trials

@@ -58,7 +58,7 @@ def test_new_nodes_take_the_labels_and_taints_of_the_pool(two_pools):
 @pytest.mark.slow
 def test_another_pool_without_spare_capacity_does_not_block_the_plan(two_pools):
     result = gxsim.size(two_pools, SHAPE, replace_pool="db", survive="node")
-    assert (result.passed, sum(result.counts), result.verification.added) == (True, 2, None)
+    assert (result.passed, result.added_nodes, result.verification.added) == (True, 2, None)
 
 
 def test_pods_of_the_pool_must_fit_the_shape(two_pools):

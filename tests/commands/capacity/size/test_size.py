@@ -307,14 +307,14 @@ def test_nodes_with_data_in_a_host_path_stay(tmp_path):
     spec["volumes"] = [{"name": "data", "hostPath": {"path": "/data"}}]
     spec["containers"][0]["volumeMounts"] = [{"name": "data", "mountPath": "/data"}]
     answer = gxsim.size(write_apps(tmp_path, own), node_shapes=f"{FOUR},count=3")
-    assert (len(answer.mixes), answer.is_proven, "/data" in answer.refusal) == (0, False, True)
+    assert (len(answer.mixes), answer.is_proven, "/data" in answer.removal.refusal) == (0, False, True)
 
 
 def test_a_node_stays_whose_pod_a_lowered_quota_would_refuse(tmp_path):
     (tmp_path / "quota.json").write_text(json.dumps(QUOTA | {"spec": {"hard": {"pods": "2"}}}))
     running = gxsim.cluster(write_apps(tmp_path, constrained_deployment("a", 3, 1)), node_shapes=f"{FOUR},count=3")
     answer = running.apply(tmp_path / "quota.json").size().answer
-    assert (answer.rows_of("remove"), "exceeded quota" in answer.refusal) == ([], True)
+    assert (answer.rows_of("remove"), "exceeded quota" in answer.removal.refusal) == ([], True)
 
 
 @pytest.mark.slow
@@ -326,7 +326,7 @@ def test_plans_by_requests_name_the_node_whose_pods_use_more_memory_than_it_has(
         [write_apps(tmp_path, constrained_deployment("a", 3, 1)), tmp_path / "model.json"], f"{FOUR},count=3"
     )
     assert gxsim.size(case).rows_of("remove") == []
-    assert gxsim.size(case, FOUR, new_nodes=True).counts == (3,)  # fewer would be worse than today
+    assert gxsim.size(case, FOUR, new_nodes=True).addition.counts == (3,)  # fewer would be worse than today
     without_nodes = [write_apps(tmp_path, constrained_deployment("a", 3, 1)), tmp_path / "model.json"]
     assert gxsim.size(without_nodes, FOUR).overuse[1:3] == ("memory", 30 / 16)
     assert gxsim.optimise(case).overuse[1:3] == ("memory", 20 / 16)
@@ -430,7 +430,7 @@ def test_a_lowered_quota_keeps_only_the_nodes_of_its_pods_where_no_removal_is_pl
     for pods, removed in (("2", 1), ("3", 2)):
         (quota := tmp_path / f"{pods}.json").write_text(json.dumps(QUOTA | {"spec": {"hard": {"pods": pods}}}))
         answer = running.apply(quota).size().answer
-        assert (len(answer.rows_of("remove")), "exceeded quota" in answer.refusal) == (removed, pods == "2")
+        assert (len(answer.rows_of("remove")), "exceeded quota" in answer.removal.refusal) == (removed, pods == "2")
 
 
 @pytest.mark.slow_variations
@@ -583,9 +583,9 @@ def test_pods_of_a_growth_wait_for_new_nodes_and_preempt_none(tmp_path, asked):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("nodes", [(), f"{FOUR},count=2"])
-def test_size_says_how_many_replicas_a_growth_makes(tmp_path, nodes):
+def test_a_small_growth_adds_one_replica_to_the_plan(tmp_path, nodes):
     file = write_apps(tmp_path, *(constrained_deployment(f"w{number}", 1, 1) for number in range(7)))
-    assert gxsim.size(file, FOUR, node_shapes=nodes, grow="1%").grown == (7, 8)
+    assert len(gxsim.size(file, FOUR, node_shapes=nodes, grow="1%").state.bound_pods()) == 8
 
 
 @pytest.mark.slow_variations

@@ -66,14 +66,14 @@ def test_nodes_go_to_the_pool_that_misses_its_reserve():
     assert added(size(objects, "cpu_percent(*, node) < 70")) == {"like db0": 2}
 
     other_shape = size(objects, "cpu_percent(*, node) < 70", shapes=SMALL)
-    assert [level.pool_name for level in other_shape.missed_reserves] == ["db"]
+    assert [level.pool_name for level in other_shape.reserve_check.missed] == ["db"]
     assert other_shape.verdict is Verdict.AT_RISK
 
 
 def test_pods_that_follow_new_nodes_into_a_pool_are_counted():
     nodes = [*workers(2, labels={GROUP: "apps"}), *workers(2, "x", labels={GROUP: "extra"})]
     result = size([*nodes, web(14)], "cpu_percent(apps) < 60")
-    assert (list(added(result)), result.missed_reserves) == (["like w0"], [])
+    assert (list(added(result)), result.reserve_check.missed) == (["like w0"], [])
     assert not result.is_proven
 
 
@@ -99,7 +99,7 @@ def test_removal_stops_at_the_reserve():
     objects = [*snapshot(*workers(6)), *running(web(6), [f"w{number}" for number in range(6)])]
     assert len(size(objects, "pending == 0").rows_of("remove")) == 3
     result = size(objects, "cpu_percent(*, node) < 50")
-    assert (len(result.rows_of("remove")), result.is_proven, result.missed_reserves) == (1, False, [])
+    assert (len(result.rows_of("remove")), result.is_proven, result.reserve_check.missed) == (1, False, [])
 
 
 @pytest.mark.parametrize("reserve", ["cpu_percent(wokers) < 90", "cpu_percent(*, zone) < 90"])
@@ -136,4 +136,4 @@ def test_no_node_is_added_or_removed_for_a_miss_that_an_exception_accepts(name, 
     exception = {"object": name, "rule": "expectation", "reason": "A test cluster may be full", "lastDay": last_day}
     suite = document("Suite", "goals", expect=["cpu_percent(*) < 70"], exceptions=[exception])
     result = gxsim.size(write_yaml("c.yaml", [*workers(4), web(14)]), suite=suite)
-    assert (added(result).total(), result.has_saving, result.missed_reserves) == (nodes, False, [])
+    assert (added(result).total(), result.has_saving, result.reserve_check.missed) == (nodes, False, [])

@@ -67,7 +67,7 @@ def _list_findings(result: Sizing) -> Iterator[str]:
         yield "The new nodes keep no capacity for a failure."
     if result.load_factors and result.load_factors[1] < result.load_factors[0]:
         before, after = result.load_factors
-        load = "this load" if result.is_changed else "today's load"
+        load = "this load" if result.arguments.has_changes else "today's load"
         yield f"With this plan, the load that fits falls from {before:g} to {after:g} times {load}."
     yield from map(describe_hidden_pool, result.hidden_pools[:1])
     yield from describe_devices(result.devices)
@@ -80,7 +80,7 @@ def _list_checks(result: Sizing) -> Iterator[str]:
     yield from describe_verification(result.verification)
     if result.is_enough and not (result.verification or result.records_of(REMOVED)):
         scope = ", except for pods that cannot move" if result.waiting_pods else ""
-        yield f"These nodes have capacity for {describe_failures(result)}{scope}."
+        yield f"These nodes have capacity for {describe_failures(result.survive)}{scope}."
     if result.is_proven and not result.is_enough:
         yield f"No {'cheaper' if result.is_priced else 'smaller'} set of these nodes fits."
 
@@ -133,15 +133,17 @@ def _choose_next_step(result: Sizing) -> NextStep | None:
     fixes = list_fixes(result.fixes)
     tried = [fix for fix in select_fixes(fixes, [Concern.NODE_FAILURE]) if fix.label is Label.FIX]
     if tried and result.idle and IdlePart.WITHHELD in group_by_part(result.idle):
-        command = gxsim_command("size", *(Option(item.flag, item.value) for item in tried[0].changes), *result.options)
+        command = gxsim_command(
+            "size", *(Option(item.flag, item.value) for item in tried[0].changes), *result.arguments.options
+        )
         return NextStep("Simulate the fix, which copies a node, and see whether others can then be removed", command)
     if (result.lacks_n_minus_1 and result.pending_fix and not tried) or _replaces_without_spare(result):
-        command = gxsim_command("size", Option("--survive", "node"), *result.options)
+        command = gxsim_command("size", Option("--survive", "node"), *result.arguments.options)
         return NextStep("Find the cheapest nodes that survive any node failure", command)
     if result.replaced_pool and result.replaced_nodes and result.state is not None and not result.drain_blockers:
         command = gxsim_command("drain", f"pool/{result.replaced_pool}", Option("--all"))
         return NextStep("See what the drain of the old nodes interrupts", command)
     removed = [] if is_left_to_autoscaler(fixes) else [node.shape for node in result.records_of(REMOVED)]
-    if 0 < len(removed) <= MAX_DRAINED_NODES and not (result.is_changed or result.requests):
+    if 0 < len(removed) <= MAX_DRAINED_NODES and not (result.arguments.has_changes or result.requests):
         return NextStep("See what the drain interrupts", gxsim_command("drain", *removed))
     return None

@@ -7,9 +7,10 @@ from msgspec import structs
 
 from gxsim.analysis.base.fix_table import Fix, Label, select_fixes
 from gxsim.analysis.capacity.capacity_fixes import Concern
-from gxsim.analysis.capacity.sizing.limit import RESERVE
+from gxsim.analysis.capacity.sizing.limit import RESERVE, SizeLimit
 from gxsim.analysis.capacity.sizing.mix_table import MixRow
 from gxsim.analysis.capacity.sizing.result import REMOVED, SCHEDULED, Sizing
+from gxsim.analysis.fit.sampling import FailureTolerance
 from gxsim.analysis.placement.cost import REMOVED as REPLACED
 from gxsim.analysis.placement.cost import summarise_cost
 from gxsim.commands.capacity.size.concerns import SizeConcern
@@ -115,42 +116,43 @@ def _describe_removal(result: Sizing, fixes: Sequence[Fix]) -> str:
 
 def describe_no_fit(result: Sizing) -> str:
     """Say why no mix of the offered node shapes fits all pods."""
-    shortage = result.shortage
+    no_fit, shortage = result.no_fit, result.shortage
+    assert no_fit is not None
     if result.pool_limits:
         by_pool = {limit.pool.partition("/")[0]: limit.nodes for limit in result.pool_limits.records()}
         nodes = counted(sum(by_pool.values()), "new node")
         return (
             f"It takes {nodes} in pool {join_names(list(by_pool), 44)} {describe_goal(result)}, which a limit forbids."
         )
-    if result.lacks_shapes:
+    if no_fit.lacks_shapes:
         return "The pods need workers, and the cluster has only control-plane nodes."
     if shortage is None or not shortage.reason:
         return "These nodes are too small: DaemonSet pods leave no capacity."
-    if result.fits_no_node:
+    if no_fit.fits_no_node:
         return f"A pod of {shortage.workload} does not fit even an empty node."
     outcome = "is enough" if math.isinf(result.bound) else "was found"
-    return f"No set of these nodes{' within their max' if result.is_at_most else ''} {outcome} {describe_goal(result)}."
+    return f"No set of these nodes{' within their max' if no_fit.is_at_max else ''} {outcome} {describe_goal(result)}."
 
 
-def is_for_reserve(result: Sizing) -> bool:
-    return result.limit is not None and result.limit.kind == RESERVE
+def is_for_reserve(limit: SizeLimit | None) -> bool:
+    return limit is not None and limit.kind == RESERVE
 
 
 def describe_goal(result: Sizing) -> str:
     """Say what the new nodes are for, such as "to survive a node failure"."""
     pods = "the other pods" if result.unplaceable else "all pods"
-    goal = f"to survive {describe_failures(result)}" if any(result.survive) else f"to fit {pods}"
-    if is_for_reserve(result):
+    goal = f"to survive {describe_failures(result.survive)}" if any(result.survive) else f"to fit {pods}"
+    if is_for_reserve(result.limit):
         return f"{goal} and keep the reserve" if any(result.survive) else "to keep the reserve"
     return goal
 
 
-def describe_failures(result: Sizing) -> str:
+def describe_failures(survive: FailureTolerance) -> str:
     """Name the failures that the plan must survive, as in "a node failure or a zone failure"."""
-    nodes, failures = result.survive.nodes, []
+    nodes, failures = survive.nodes, []
     if nodes:
         failures.append(plural(nodes, "a node failure", f"{nodes} node failures"))
-    if result.survive.zone:
+    if survive.zone:
         failures.append("a zone failure")
     return " or ".join(failures)
 

@@ -198,7 +198,7 @@ def list_steps(result: Sizing, fixes: Sequence[Fix]) -> Iterator[CapacityProblem
         yield CapacityProblem((SizeConcern.LOCAL_VOLUMES,), Verdict.WARNING, f"{volumes}: on nodes that go", why, lead)
     if removed := result.records_of(REMOVED):
         why = f"{plural(len(removed), 'Its', 'Their')} pods fit on the other nodes"
-        why += f", which still have capacity for {describe_failures(result)}."
+        why += f", which still have capacity for {describe_failures(result.survive)}."
         kept = describe_kept_nodes(result.scale_down) if not is_left_to_autoscaler(fixes) and result.scale_down else ()
         title = f"The cluster: {count_nodes(removed)} more than it needs"
         yield CapacityProblem((SizeConcern.REMOVAL,), Verdict.OK, title, join_sentences([why, *kept]))
@@ -308,7 +308,7 @@ def describe_node_count(result: Sizing) -> str:
 
 def _name_purposes(result: Sizing, counts: Table[NodeCountRow], by_reason: dict[str, float]) -> dict[CountReason, str]:
     """Word each reason, with the resource or the rule that binds."""
-    purposes, limit = PURPOSES | {CountReason.FAILURE: f"for {describe_failures(result)}"}, result.limit
+    purposes, limit = PURPOSES | {CountReason.FAILURE: f"for {describe_failures(result.survive)}"}, result.limit
     resources = {entry.why for entry in counts.records() if entry.reason == CountReason.REQUESTS and entry.nodes}
     if len(resources) == 1:
         purposes[CountReason.REQUESTS] = f"for {resources.pop()} requests"

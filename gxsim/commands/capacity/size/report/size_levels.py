@@ -82,7 +82,7 @@ def explain_unreachable(result: Sizing, level: ResilienceRow) -> str:
     if sizing is None or (shortage := sizing.shortage) is None:
         return level.why_not
     outcome = "impossible" if math.isinf(sizing.bound) else "no plan found"
-    if sizing.is_at_most:
+    if sizing.no_fit and sizing.no_fit.is_at_max:
         outcome += " within max"
     if not surviving_nodes(shortage.state).any():
         return f"{outcome}: no node is left"

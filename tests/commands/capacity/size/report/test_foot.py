@@ -3,9 +3,10 @@
 from dataclasses import replace
 
 import pytest
+from msgspec import structs
 
 import gxsim
-from gxsim.analysis.capacity.sizing.result import REMOVED, SCHEDULED
+from gxsim.analysis.capacity.sizing.result import REMOVED, SCHEDULED, SizeArguments
 from gxsim.analysis.utilisation.extrapolation import find_capacity_range
 from gxsim.commands.capacity.size.report.foot import build_foot
 from tests.support import builders as b
@@ -27,14 +28,15 @@ def purchase():
 def test_a_drain_is_suggested_only_for_the_cluster_as_it_is(saving):
     [removed] = saving.rows_of(REMOVED)
     assert build_foot(saving).next_step.command.arguments == ("drain", removed["shape"])
-    assert build_foot(replace(saving, is_changed=True)).next_step is None
+    assert build_foot(replace(saving, arguments=SizeArguments(has_changes=True))).next_step is None
 
 
 @pytest.mark.parametrize(
     ("share", "keeps_room", "is_proven"), [(1.0, False, True), (0.75, False, False), (1.0, True, False)]
 )
 def test_a_bound_that_reserves_capacity_says_nothing_about_the_optimum(purchase, share, keeps_room, is_proven):
-    foot = build_foot(replace(purchase, bound=share * purchase.cost_of(SCHEDULED), keeps_room=keeps_room))
+    addition = structs.replace(purchase.addition, keeps_room=keeps_room)
+    foot = build_foot(replace(purchase, bound=share * purchase.cost_of(SCHEDULED), addition=addition))
     assert (bool(foot.checked), any("may exist" in gap for gap in foot.not_checked)) == (is_proven, not is_proven)
 
 
