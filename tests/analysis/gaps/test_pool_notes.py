@@ -9,9 +9,9 @@ import gxsim
 from gxsim.analysis.gaps.pool_notes import add_notes_on_all_pools, add_pool_notes
 from gxsim.loader.node_pools.pools import ABOUT_NODE_POOLS
 from gxsim.model.base.notes import ASSUMED, NOT_MODELLED, Note
-from gxsim.model.base.table import Column, TableSchema
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.node_pool import Cloud, NodeAutoscaler, NodePool, RefusalCause, Scaler, StartTimeSource
+from gxsim.simulation.results.node_pools import NEW_NODES, POOL_REFUSALS
 from tests.support import builders as b
 from tests.support import node_pools as pools
 from tests.support.cases.healthy_snapshot import gap_reasons
@@ -23,15 +23,17 @@ NOTE = Note(category=ASSUMED, subject="NodePool web", reason="", about=ABOUT_NOD
 CAPACITY, START = "the cloud has capacity", "they start in 1m"
 
 
-def table(rows, **types):
-    return TableSchema("test", "", tuple(Column(name, kind, "") for name, kind in types.items())).table(rows)
+def table(schema, rows):
+    """Build a table from the cells that matter, and leave the others empty."""
+    empty = dict.fromkeys(column.name for column in schema.columns)
+    return schema.table(empty | row for row in rows)
 
 
 def add_notes(pool=POOL, notes=(), replaces=None, refusal=None):
     """*pool* adds a node unless *replaces* is None, and refuses one for the *refusal*."""
-    new_nodes = table([] if replaces is None else [{"group": "web", "replaces": replaces}], group=str, replaces=str)
+    new_nodes = table(NEW_NODES, [] if replaces is None else [{"group": "web", "replaces": replaces}])
     refused = [{"pool": "web", "cause": "other", "is_unknown": False} | refusal] if refusal is not None else []
-    return add_pool_notes(notes, [OTHER, pool], new_nodes, table(refused, pool=str, cause=str, is_unknown=bool))
+    return add_pool_notes(notes, [OTHER, pool], new_nodes, table(POOL_REFUSALS, refused))
 
 
 @pytest.mark.parametrize(
