@@ -65,7 +65,7 @@ def test_a_referenced_deployment_only_supplies_the_template(name):
 @pytest.mark.slow
 def test_diff_judges_the_pods_of_a_rollout_but_not_its_steps():
     result = review([rollout()], [rollout(memory="64Gi")])
-    assert ("shop/web", "not-ready", "new.yaml") in {(f.object, f.rule, f.file) for f in result.all_findings}
+    assert ("shop/web", "not-ready", "new.yaml") in {(f.object, f.rule, f.location.file) for f in result.all_findings}
     result = review([rollout()], [rollout(strategy={"canary": {"steps": [{"pause": {}}]}})])
     assert (result.verdict, result.unjudged) == (Verdict.UNKNOWN, ("Rollout shop/web (strategy)",))
 

@@ -56,7 +56,7 @@ def order_findings(findings: Sequence[Finding]) -> list[Finding]:
 
 def is_outage(finding: Finding) -> bool:
     """Return True if *finding* reports downtime, for which another finding may give the cause."""
-    return finding.is_symptom or finding.downtime is not None or finding.misses_target
+    return finding.is_symptom or finding.downtime is not None or finding.miss is not None
 
 
 def order_by_cause(findings: Sequence[Finding]) -> list[Finding]:

@@ -158,7 +158,7 @@ class DiffResult(Difference):
         is_undecided = any(
             gap.can_fail_target and not (gap.reason in GAPS_WITH_FINDINGS and gap.objects) for gap in gaps
         )
-        return is_undecided or any(finding.misses_target and finding.severity == ERROR for finding in self.all_findings)
+        return is_undecided or any(finding.miss and finding.severity == ERROR for finding in self.all_findings)
 
     @property
     def namespaces(self) -> set[str]:

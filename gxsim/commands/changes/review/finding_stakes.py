@@ -56,7 +56,7 @@ def with_ratings(judge: Judge, findings: Iterable[Finding]) -> list[Finding]:
 def weigh_finding(finding: Finding) -> Stake:
     """Return what is at stake in *finding*. One that is neither an error nor a warning comes last."""
     status = Status.UNTARGETED if finding.severity in (ERROR, WARNING) else Status.MET
-    if finding.misses_target and finding.severity in (ERROR, WARNING):
+    if finding.miss and finding.severity in (ERROR, WARNING):
         status = Status.VIOLATED
     down = [impact for impact in finding.impacts if impact.is_felt]
     return Stake(

@@ -2,7 +2,10 @@
 
 from collections.abc import Hashable, Iterable
 from dataclasses import dataclass, field, replace
+from math import inf
 from typing import Annotated, Any, NamedTuple, TypeGuard
+
+from msgspec import Struct
 
 from gxsim.analysis.base.assumed_load import Assumption
 from gxsim.analysis.base.fix_table import Fix, FixRow, Label, list_fixes
@@ -16,6 +19,7 @@ from gxsim.analysis.runs.preemption import Preemptor
 from gxsim.analysis.targets.importance import ORDINARY, ImportanceNumber, ImportanceReason, Rating
 from gxsim.analysis.targets.judge import Judgement
 from gxsim.analysis.targets.severe_harm import SevereHarm
+from gxsim.commands.changes.review.file_line import NOWHERE, FileLine
 from gxsim.errors import Argument, ScenarioError
 from gxsim.model.base.notes import Note
 from gxsim.model.base.object_ref import ObjectRef
@@ -519,12 +523,26 @@ class FindingRow(Row, frozen=True):
 FINDINGS = TableSchema.of(FindingRow, "findings", given_by=("gxsim diff", "gxsim whatif", "gxsim check"))
 
 
-class Downtime(NamedTuple):
+class Downtime(Struct, frozen=True):
     """The outage that the failure of a node or zone causes before and after a change; inf if it is permanent."""
 
     failure: str
     before_s: float | None  # None if the object is new
     after_s: float
+
+    @property
+    def is_only_longer(self) -> bool:
+        """True if the failure took the object down before the change too, and it still recovers."""
+        return bool(self.before_s) and self.after_s < inf
+
+
+class TargetMiss(Struct, frozen=True):
+    """An expectation of the suite, or ``--max-downtime``, is violated or undecided.
+
+    *judgements* are the missed targets that the finding stands for, in every failure and including those of hosts.
+    """
+
+    judgements: tuple[Judgement, ...] = ()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -535,7 +553,7 @@ class Finding:
 
     cause, path
         The object and field that cause the finding, as far as the rule knows them. In ``diff``,
-        ``ObjectEdits.locate_findings`` fills in what is missing, along with *file* and *line*.
+        ``ObjectEdits.locate_findings`` fills in what is missing, along with the *location*.
     workloads
         The affected workloads.
     why
@@ -570,12 +588,10 @@ class Finding:
         The drain of the node makes a pod lose the data in its emptyDir or hostPath.
     impacts, failure
         What the finding reports of a failure, and the kind of that failure. Recovery targets apply to these.
-    judgements
-        The missed targets that the finding stands for, in every failure and including those of hosts.
     downtime_s
         The downtime that the maxDowntime of an exception bounds, if the finding has no *impacts*.
-    misses_target
-        An expectation of the suite, or ``--max-downtime``, is violated or undecided.
+    miss
+        Set if the finding misses an expectation or a recovery target.
     exception
         The exception that accepts the finding.
     group_objects
@@ -599,10 +615,7 @@ class Finding:
     cause: Key | None = None
     path: FieldPath = ()
     workloads: tuple[Key, ...] = ()
-    file: str = ""
-    line: int | None = None
-    reason: str = ""
-    last_day: str = ""
+    location: FileLine = NOWHERE
     why: Reason | str = ""
     weight: float = 0.0
     obstacle: str = ""
@@ -622,9 +635,8 @@ class Finding:
     deletes_files: bool = False
     impacts: tuple[Impact, ...] = ()
     failure: Disruption | None = None
-    judgements: tuple[Judgement, ...] = field(default=(), repr=False, compare=False)
     downtime_s: float | None = None
-    misses_target: bool = False
+    miss: TargetMiss | None = field(default=None, repr=False, compare=False)
     exception: Accepted | None = None
     group_objects: tuple[str, ...] = ()
     assumption: Assumption | None = field(default=None, compare=False)
@@ -798,16 +810,16 @@ def _row(finding: Finding, fix: Fix | None) -> FindingRow:
         object=finding.object,
         rule=finding.rule,
         severity=finding.severity,
-        file=finding.file,
-        line=finding.line,
+        file=finding.location.file,
+        line=finding.location.line,
         before=finding.before,
         after=finding.after,
         message=finding.full_message,
         summary=finding.summary,
         downtime_s=finding.downtime.after_s if finding.downtime else None,
         cause=f"{finding.cause[0]} {qualified_name(finding.cause)}" if finding.cause else "",
-        reason=finding.reason,
-        last_day=finding.last_day,
+        reason=finding.exception.reason if finding.exception else "",
+        last_day=finding.exception.last_day if finding.exception else "",
         fix=fix.text.removesuffix(".") if fix else "",
         fix_label=str(fix.label) if fix else "",
         **finding.rating.cells,

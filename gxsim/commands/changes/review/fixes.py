@@ -1,7 +1,6 @@
 """Turn findings into what ``try_fix`` needs: their measures, their candidates, and the reply to a repeated question."""
 
 from collections.abc import Iterable, Sequence
-from math import inf
 
 from gxsim.analysis.advice.candidate import TrialFinding, draft_fix
 from gxsim.analysis.advice.fix_sentences import describe_downtime, describe_untried
@@ -129,5 +128,4 @@ def _count_permanent_outages(findings: Iterable[Finding]) -> int:
 
 def _only_prolongs_outage(finding: Finding) -> bool:
     """Return True if a failure took the object down before too, and it still recovers within any target."""
-    downtime = finding.downtime
-    return bool(downtime and downtime.before_s and downtime.after_s < inf and not finding.misses_target)
+    return finding.downtime is not None and finding.downtime.is_only_longer and not finding.miss

@@ -13,7 +13,7 @@ from gxsim.analysis.edits.revisions import apply_changes
 from gxsim.commands.changes.check import fixes
 from gxsim.commands.changes.check.report.screen import check_answer
 from gxsim.commands.changes.check.rules.workload_rules import PINNED
-from gxsim.commands.changes.review.findings import ERROR, WARNING, Downtime, Finding
+from gxsim.commands.changes.review.findings import ERROR, WARNING, Downtime, Finding, TargetMiss
 from gxsim.commands.changes.review.fixes import find_new_harm
 from tests.support import builders as b
 
@@ -77,7 +77,7 @@ def test_a_new_error_or_disruption_rejects_a_fix(rule, before, after, is_harm):
 )
 def test_ending_a_permanent_outage_may_prolong_a_later_one(ended, before_s, after_s, misses_target, is_harm):
     old = Finding.on(("StatefulSet", "shop", "db"), "not-ready", ERROR, "text", effect=ended)
-    fields = {"downtime": Downtime("zone a", before_s, after_s), "misses_target": misses_target}
+    fields = {"downtime": Downtime("zone a", before_s, after_s), "miss": TargetMiss() if misses_target else None}
     new = Finding.on(("Deployment", "shop", "web"), "zone-loss", ERROR, "text", **fields)
     assert bool(find_new_harm([old], [new])) is is_harm
 

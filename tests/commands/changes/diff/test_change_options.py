@@ -71,7 +71,7 @@ def test_what_an_option_changes_is_located_at_its_object_or_nowhere(diff):
     objects = [*NODES, *shop(3)]
     changes = {"changes": ["spread=shop/web", "budget=shop/web"], "add_node": ["like=large", "cpu=8,memory=8Gi"]}
     result = diff(objects, objects, **changes)
-    files = {(change.key[0], Path(change.file).name) for change in result.object_changes}
+    files = {(change.key[0], Path(change.location.file).name) for change in result.object_changes}
     assert files == {("Deployment", "new.yaml"), ("PodDisruptionBudget", ""), ("Node", "")}
 
 

@@ -14,17 +14,17 @@ from gxsim.commands.changes.check.check import CheckResult
 from gxsim.commands.changes.check.problems import CheckProblem
 from gxsim.commands.changes.check.rules.access_rules import ESCALATION
 from gxsim.commands.changes.check.rules.workload_rules import PINNED
+from gxsim.commands.changes.review.file_line import FileLine
 from gxsim.commands.changes.review.findings import ACCEPTED, ERROR, NOT_READY, UNRENDERED, WARNING, Finding
 from gxsim.commands.changes.review.report.finding_risks import finding_risk
 from gxsim.commands.changes.review.report.findings import (
     count_severities,
+    exceptions_grid,
     findings_grid,
     format_headline,
-    format_location,
     idle_exceptions,
     name_suites,
     suite_document,
-    table_grid,
     with_accepted_risks,
 )
 from gxsim.commands.changes.review.report.unrendered import name_releases, unrendered_caveat, unrendered_document
@@ -43,6 +43,7 @@ from gxsim.report.failures.cause_headlines import describe_leading_failures, nam
 from gxsim.report.failures.cause_risks import CauseRisks
 from gxsim.report.failures.risks import GENERATED_SUFFIX
 from gxsim.report.text.grid import Grid, Heading, row
+from gxsim.report.text.table_drawing import draw_table
 from gxsim.util.sentences import Option, Sentence, gxsim_command
 from gxsim.util.units import counted
 
@@ -158,7 +159,7 @@ def _headline(checked: CheckResult, failures: Assessment, ranked: Sequence[Findi
         return f"{headline} {_describe_risk(checked, failures, deciding)}"
     failure, finding = _find_failure(ranked), first.finding
     # A risk would distract from an outage under way. The other findings describe a failure themselves.
-    if failure is None or finding.verdict >= Verdict.OUTAGE or finding.misses_target or finding.failure:
+    if failure is None or finding.verdict >= Verdict.OUTAGE or finding.miss or finding.failure:
         return headline
     sentences = (_describe_risk(checked, failures, failure, with_hosts=with_hosts) for with_hosts in (True, False))
     return first_that_fits(*(f"{headline} {sentence}" for sentence in sentences), headline, max_length=MAX_TWO_LINES)
@@ -168,7 +169,7 @@ def _describe_risk(checked: CheckResult, failures: Assessment, item: FindingRisk
     """Say in a sentence what is wrong, under the name that the block of *item* has."""
     risk, finding = item
     title = f"{risk.name}: {risk.outcome}."
-    if risk.root_cause and not finding.misses_target:
+    if risk.root_cause and not finding.miss:
         sentence = describe_leading_failures(failures, [risk], checked.beginning, with_hosts=with_hosts)
         return sentence or (format_headline(finding) if finding.object in risk.keys else title)
     if finding.object not in risk.keys or GENERATED_SUFFIX.search(finding.object):
@@ -213,11 +214,13 @@ def _describe_stalling_rollouts(
 
 
 def _detail_grids(checked: CheckResult) -> Iterator[Grid]:
+    where = Heading("Where"), lambda record: str(FileLine(record.file, record.line))
+    step = Heading("Step", column="step")
     yield findings_grid(checked.all_findings, checked.fixes)
-    yield table_grid(checked.not_restartable, "Pods that cannot be recreated", "pod", "stage", "field")
+    yield draw_table(checked.not_restartable, "Pods that cannot be recreated", "pod", "stage", "field", where)
     yield _single_points_grid(checked)
-    yield table_grid(checked.escalation_paths, "Paths to cluster-admin", "workload", "step", "how")
-    yield table_grid(checked.powers, "Risky RBAC permissions", "subject", "power", "scope", "binding")
+    yield draw_table(checked.escalation_paths, "Paths to cluster-admin", "workload", step, "how", where)
+    yield draw_table(checked.powers, "Risky RBAC permissions", "subject", "power", "scope", "binding", where)
     not_checked = tuple(row(f"{text}.") for text in checked.access_gaps)
     yield Grid(
         name="access_gaps",
@@ -226,7 +229,7 @@ def _detail_grids(checked: CheckResult) -> Iterator[Grid]:
         rows=not_checked,
     )
     yield _pod_security_grid(checked)
-    yield table_grid(checked.exceptions, "Exceptions", "object", "rule", "reason", "last_day", "state")
+    yield exceptions_grid(checked.exceptions)
     by_namespace = defaultdict[str, list[str]](list)
     for workload in checked.lone_replicas:
         namespace, _, name = workload.partition("/")
@@ -291,4 +294,4 @@ def _locate(checked: CheckResult, problem: CheckProblem, risk: Risk) -> str:
     finding = problem.finding
     if checked.beginning.running or (problem.record and finding.object not in risk.keys):
         return ""
-    return format_location(finding.file, finding.line)
+    return str(finding.location)

@@ -111,7 +111,7 @@ def violations_table(inspection: Inspection) -> Table[PodSecurityRow]:
     )
     rows = []
     for failure in failures:
-        file, line = inspection.locate([failure.place])
+        location = inspection.locate([failure.place])
         rows.append(
             PodSecurityRow(
                 workload=failure.group.name,
@@ -120,8 +120,8 @@ def violations_table(inspection: Inspection) -> Table[PodSecurityRow]:
                 refused=failure.is_rejected,
                 reason=failure.violation.reason,
                 field=str(failure.violation.fixes[0]),
-                file=file,
-                line=line,
+                file=location.file,
+                line=location.line,
                 shipped=failure.group.is_shipped,
             )
         )

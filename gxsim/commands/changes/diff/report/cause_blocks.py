@@ -15,7 +15,7 @@ from gxsim.commands.changes.review.base.object_changes import ChangeType, Object
 from gxsim.commands.changes.review.finding_stakes import DRAIN_RULE
 from gxsim.commands.changes.review.findings import Finding, Key
 from gxsim.commands.changes.review.report.finding_risks import finding_risk
-from gxsim.commands.changes.review.report.findings import format_headline, format_location
+from gxsim.commands.changes.review.report.findings import format_headline
 from gxsim.report.common.block import Block
 from gxsim.report.text.formatting import approximate_duration, listed
 from gxsim.util.sentences import as_sentence, join_sentences
@@ -127,7 +127,7 @@ def _describe_effect(lead: Finding, finding: Finding) -> str:
         return as_sentence(finding.message)
     if finding.downtime is None:
         return format_headline(finding)
-    failure, _, after_s = finding.downtime
+    failure, after_s = finding.downtime.failure, finding.downtime.after_s
     duration = "until repair" if after_s == inf else f"for {approximate_duration(after_s)}"
     return f"{'It' if finding.object == lead.object else finding.object} is down {duration} if {failure} fails."
 
@@ -137,8 +137,8 @@ def _locate(finding: Finding, changes: Mapping[Key, ObjectChange]) -> str:
     if finding.rule in FAILURE_RULES and finding.cause not in finding.workloads:
         for key in finding.workloads:
             if key in changes and changes[key].action is ChangeType.ADD:
-                return format_location(changes[key].file, changes[key].line)
-    return format_location(finding.file, finding.line)
+                return str(changes[key].location)
+    return str(finding.location)
 
 
 def with_block_texts(finding: Finding) -> Finding:

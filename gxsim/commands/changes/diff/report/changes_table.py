@@ -22,7 +22,6 @@ from gxsim.commands.changes.review.report.findings import (
     LEVELS,
     count_severities,
     format_exception,
-    format_location,
     format_message,
 )
 from gxsim.loader.files.documents import dotted_path
@@ -111,7 +110,7 @@ def _object_row(key: Key | None, change: ObjectChange | None, findings: Sequence
 def _describe_object(key: Key | None, change: ObjectChange | None, findings: Sequence[Finding]) -> str:
     """Name the changed object *key*, with the file and line of the first of its *findings* or else of its *change*."""
     sources: list[Finding | ObjectChange] = [*findings, change] if change else [*findings]
-    location = next((format_location(source.file, source.line) for source in sources if source.file), "")
+    location = next((str(source.location) for source in sources if source.location.file), "")
     subject = "Cluster, Model or Suite"
     if key:
         subject = f"{(change and change.written_kind) or key[0]} {qualified_name(key)}"
@@ -186,15 +185,15 @@ def _consequence(finding: Finding, *, is_brief: bool) -> str:
         text = f"{finding.object}: {text}"
     if is_brief and len(text) > MAX_LINE_LENGTH:
         text = _shorten(finding, text, is_implied=is_implied)
-    return f"{text}. {format_exception(finding)}" if finding.severity == ACCEPTED else text
+    exception = finding.exception if finding.severity == ACCEPTED else None
+    return f"{text}. {format_exception(exception)}" if exception else text
 
 
 def describe_downtime(downtime: Downtime) -> str:
     """Return a phrase such as ``down for ~6m if worker-3 fails``."""
-    failure, before_s, after_s = downtime
-    duration = "until repair" if after_s == inf else f"for {approximate_duration(after_s)}"
-    before = f" (before the change: {approximate_duration(before_s)})" if before_s else ""
-    return f"down {duration} if {failure} fails{before}"
+    duration = "until repair" if downtime.after_s == inf else f"for {approximate_duration(downtime.after_s)}"
+    before = f" (before the change: {approximate_duration(downtime.before_s)})" if downtime.before_s else ""
+    return f"down {duration} if {downtime.failure} fails{before}"
 
 
 def _shorten(finding: Finding, text: str, *, is_implied: bool) -> str:

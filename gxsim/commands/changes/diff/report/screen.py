@@ -36,13 +36,12 @@ from gxsim.commands.changes.review.findings import (
 from gxsim.commands.changes.review.report.findings import (
     MAX_HEADLINE_LENGTH,
     describe_objectives,
+    exceptions_grid,
     findings_grid,
     format_headline,
-    format_location,
     idle_exceptions,
     name_suites,
     suite_document,
-    table_grid,
     with_accepted_risks,
 )
 from gxsim.commands.changes.review.report.unchecked import describe_unchecked
@@ -376,9 +375,10 @@ def _detail_grids(review: DiffResult, drift: dict[str, list[str]], *, is_complet
         rows=tuple(row(f"{key[0]} {qualified_name(key)}", format_field(key[0], field)) for key, field in fields),
     )
     yield _connections_grid(review)
-    yield table_grid(review.unready_rollouts, "Pods that do not become Ready", "workload", "unready", "why")
-    yield table_grid(review.expected, "Expectations", "expectation", "verdict", "object", "observed")
-    yield table_grid(review.exceptions, "Exceptions", "object", "rule", "reason", "last_day", "state")
+    unready = Heading("Not ready", column="unready")
+    yield draw_table(review.unready_rollouts, "Pods that do not become Ready", "workload", unready, "why")
+    yield draw_table(review.expected, "Expectations", "expectation", "verdict", "object", "observed")
+    yield exceptions_grid(review.exceptions)
     if review.has_effect:
         if not (is_complete and review.has_assumed_nodes):  # a reviewer learns nothing from made-up nodes
             yield from moves_grids(review.moves)
@@ -404,5 +404,5 @@ def _connections_grid(review: DiffResult) -> Grid:
         (kept("From"), lambda change: str(change.from_)),
         (kept("To"), lambda change: str(change.to)),
         (kept("Ports"), lambda change: change.ports if change.is_certain else f"{change.ports} (possibly)"),
-        (kept("Where"), lambda change: format_location(change.file, change.line)),
+        (kept("Where"), lambda change: str(change.location)),
     )

@@ -102,7 +102,7 @@ def changes_table(sides: NetworkChange, blocks: Sequence[ConnectionChange]) -> T
 
     def rows(blocks: Iterable[ConnectionChange]) -> Iterator[ConnectionChangeRow]:
         for number, block in enumerate(blocks):
-            key, file, line = block.cause(sides) if number < MAX_CAUSES else EditLocation()
+            key, location = block.cause(sides) if number < MAX_CAUSES else EditLocation()
             yield ConnectionChangeRow(
                 change=OPENS if block.opens else CLOSES,
                 from_=Joined(tuple(names.abbreviate(block.sources))),
@@ -111,8 +111,8 @@ def changes_table(sides: NetworkChange, blocks: Sequence[ConnectionChange]) -> T
                 is_certain=block.is_certain,
                 pairs=len(block.sources) * len(block.targets),
                 cause=f"{key[0]} {qualified_name(key)}" if key else "",
-                file=file,
-                line=line,
+                file=location.file,
+                line=location.line,
             )
 
     return CONNECTION_CHANGES.build(rows(blocks))

@@ -61,8 +61,7 @@ def _unrenamed_copy_findings(sides: ChangeInputs) -> Iterator[Finding]:
         # With the same source, one file was only read twice.
         if not is_new_copy or original.source == copy.source or not _is_beside(sides, original, copy):
             continue
-        places = [sides.locate(document, ()) for document in (original, copy)]
-        first, second = (":".join(map(str, filter(None, place))) for place in places)
+        first, second = sides.locate(original, ()), sides.locate(copy, ())
         yield Finding.on(
             key,
             "duplicate",
@@ -72,8 +71,7 @@ def _unrenamed_copy_findings(sides: ChangeInputs) -> Iterator[Finding]:
             problem=f"the {key[0]} is defined twice",
             explanation=f"{second} is an exact copy of {first}, so only one {key[0]} is created.",
             fix=f"Give the copy of {qualified_name(key)} its own name and selector, or delete it",
-            file=places[1][0],
-            line=places[1][1],
+            location=second,
         )
 
 
@@ -101,8 +99,8 @@ def _overridden_findings(sides: ChangeInputs) -> Iterator[Finding]:
             for definition in overridden
             if definition.value not in known and describe_document(definition) in subjects
         ):
-            file, line = sides.locate(document, differing_path(last.value, document.value))
-            other = ":".join(map(str, filter(None, sides.locate(last, ()))))
+            location = sides.locate(document, differing_path(last.value, document.value))
+            other = sides.locate(last, ())
             yield Finding(
                 object=qualified_name(key),
                 rule="duplicate",
@@ -110,10 +108,9 @@ def _overridden_findings(sides: ChangeInputs) -> Iterator[Finding]:
                 before="",
                 after=f"overridden by {other}",
                 message=f"the {key[0]} is defined twice, and {other} overrides this edit",
-                summary=f"{key[0]} {qualified_name(key)} is defined twice, in {file} and {other}",
+                summary=f"{key[0]} {qualified_name(key)} is defined twice, in {location.file} and {other}",
                 cause=key,
-                file=file,
-                line=line,
+                location=location,
             )
 
 

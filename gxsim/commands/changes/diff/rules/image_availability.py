@@ -11,6 +11,7 @@ from gxsim.analysis.placement.place import place_case
 from gxsim.commands.changes.check.rules.image_rules import image_findings
 from gxsim.commands.changes.review.base.change import ReviewedChange
 from gxsim.commands.changes.review.base.inspection import Inspection
+from gxsim.commands.changes.review.file_line import NOWHERE
 from gxsim.commands.changes.review.findings import ERROR, Finding
 from gxsim.kube.kubelet.image_pulls import Images
 from gxsim.loader.case import Case
@@ -38,9 +39,8 @@ def _located(finding: Finding, change: ReviewedChange) -> Finding:
     """Locate *finding* at its workload's containers, naming the file as other ``diff`` findings do."""
     for document in reversed(change.sides.new.objects):
         if document.identity and document.identity[1:] == finding.cause:
-            file, line = change.sides.locate(document, finding.path)
-            return replace(finding, file=file, line=line)
-    return replace(finding, file="", line=None)
+            return replace(finding, location=change.sides.locate(document, finding.path))
+    return replace(finding, location=NOWHERE)
 
 
 def _image_errors(case: Case, change: ReviewedChange) -> list[Finding]:

@@ -10,6 +10,7 @@ from gxsim.analysis.connectivity.peers import ConnectionPeer
 from gxsim.analysis.outage.cluster_network import ClusterNetwork, policy_key
 from gxsim.commands.changes.review.base.change import ReviewedChange
 from gxsim.commands.changes.review.base.edits import at_path, differing_path
+from gxsim.commands.changes.review.file_line import NOWHERE, FileLine
 from gxsim.commands.changes.review.findings import FieldPath, Key
 from gxsim.kube.netpol.connections import PortSet
 from gxsim.loader.files.documents import split_path
@@ -20,8 +21,7 @@ class EditLocation(NamedTuple):
     """An edited object, with the file and line of the edit. *key* is None if the cause is unknown."""
 
     key: Key | None = None
-    file: str = ""
-    line: int | None = None
+    location: FileLine = NOWHERE
 
 
 class NetworkChange:
@@ -96,7 +96,7 @@ class NetworkChange:
             path = (*path, *differing_path(before, after))
         document = new or old
         assert document is not None
-        return EditLocation(key, *self.change.sides.locate(document, () if path == ("spec",) else path))
+        return EditLocation(key, self.change.sides.locate(document, () if path == ("spec",) else path))
 
     def _objects(self, *parties: ConnectionPeer) -> list[Key]:
         """List the workloads, Services and Namespaces whose labels and ports decide how policies treat *parties*."""

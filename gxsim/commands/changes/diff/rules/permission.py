@@ -192,5 +192,4 @@ def _located(change: ReviewedChange, finding: Finding, places: Sequence[ObjectFi
     path = place.path
     if old and new and (not path or _is_unchanged(change, place)):
         path = differing_path(old.value, new.value)
-    file, line = change.sides.locate(document, path)
-    return replace(finding, cause=place.key, file=file, line=line)
+    return replace(finding, cause=place.key, location=change.sides.locate(document, path))

@@ -199,5 +199,4 @@ def _located(change: ReviewedChange, finding: Finding, cause: Key, path: FieldPa
         return replace(finding, cause=cause)
     while path and at_path(document.value, path) is None:
         path = path[:-1]
-    file, line = change.sides.locate(document, path)
-    return replace(finding, cause=cause, path=path, file=file, line=line)
+    return replace(finding, cause=cause, path=path, location=change.sides.locate(document, path))

@@ -7,6 +7,7 @@ from gxsim.analysis.base.verdict import Verdict
 from gxsim.commands.changes.diff.rules.removal import RECREATED
 from gxsim.commands.changes.review.base.change import ReviewedChange
 from gxsim.commands.changes.review.base.edits import at_path
+from gxsim.commands.changes.review.file_line import FileLine
 from gxsim.commands.changes.review.findings import ERROR, WARNING, Finding, Key, qualified_name
 from gxsim.loader.apply.immutable_fields import PVC_KIND
 from gxsim.loader.apply.pruning import Deletion, DeletionCause, find_deletion
@@ -104,8 +105,7 @@ def _recreation_findings(change: ReviewedChange, key: Key, document: Document, d
         effect=Verdict.DATA_LOSS if holds_data else Verdict.OUTAGE,
         cause=key,
         workloads=(key,) if key in change.new.workloads else (),
-        file=change.sides.displayed_name(place.file),
-        line=place.line,
+        location=FileLine(change.sides.displayed_name(place.file), place.line),
     )
 
 
@@ -142,8 +142,7 @@ def _rejection_findings(change: ReviewedChange) -> Iterator[Finding]:
                 fix=rejection.fix,
                 cause=_key_of(release),
                 target_namespace="",
-                file=sides.displayed_name(rejection.file),
-                line=rejection.line,
+                location=FileLine(sides.displayed_name(rejection.file), rejection.line),
             )
 
 

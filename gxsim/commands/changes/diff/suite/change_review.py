@@ -12,7 +12,17 @@ from gxsim.commands.changes.diff.suite.failure_selection import FailureSelection
 from gxsim.commands.changes.diff.suite.rollout_targets import RolloutJudgement, fold_into_missed_targets
 from gxsim.commands.changes.diff.suite.target_changes import AssessedSide, TargetComparison
 from gxsim.commands.changes.review.base.change import ReviewedChange
-from gxsim.commands.changes.review.findings import ACCEPTED, ERROR, INFO, LOOSER_SUITE, WARNING, Finding, qualified_name
+from gxsim.commands.changes.review.file_line import FileLine
+from gxsim.commands.changes.review.findings import (
+    ACCEPTED,
+    ERROR,
+    INFO,
+    LOOSER_SUITE,
+    WARNING,
+    Finding,
+    TargetMiss,
+    qualified_name,
+)
 from gxsim.commands.changes.review.source.sides import ChangeInputs
 from gxsim.commands.changes.review.suite.acceptance import Acceptance
 from gxsim.commands.changes.review.suite.expectation_rules import (
@@ -148,15 +158,14 @@ def _prepare_sides(sides: ChangeInputs, old_suite: Suite, suite: Suite) -> tuple
 def _locate(change: ReviewedChange, old_suite: Suite, suite: Suite, finding: Finding) -> Finding:
     """Blame *finding* on the suite if nothing else changes, and on an edited route if it is about a host."""
     if suite.files and not (change.edits or change.changes_model):
-        file, line = _locate_suite_edit(change.sides, old_suite, suite)
-        return replace(finding, cause=None, file=file, line=line)
+        return replace(finding, cause=None, location=_locate_suite_edit(change.sides, old_suite, suite))
     if any(map(is_route, finding.impacts)):
         routes = (key for key in change.edits if key[0] in ROUTE_KINDS and key[1] == finding.namespace)
         return replace(finding, cause=next(routes, finding.cause))
     return finding
 
 
-def _locate_suite_edit(sides: ChangeInputs, old: Suite, new: Suite) -> tuple[str, int | None]:
+def _locate_suite_edit(sides: ChangeInputs, old: Suite, new: Suite) -> FileLine:
     """Return the file and line of the first new target, or else of the first suite that is edited or removed."""
     for target in new.targets:
         if target.document and target not in old.targets:
@@ -172,7 +181,6 @@ def _locate_suite_edit(sides: ChangeInputs, old: Suite, new: Suite) -> tuple[str
 def _unmatched_finding(sides: ChangeInputs, target: Target) -> Finding:
     """Build the error that *target* has lost its last object, for which other commands reject the suite."""
     assert target.document is not None
-    file, line = sides.locate(target.document, ("spec", "expect", target.position))
     return Finding(
         object=target.pattern,
         rule=LOOSER_SUITE,
@@ -183,9 +191,8 @@ def _unmatched_finding(sides: ChangeInputs, target: Target) -> Finding:
         summary=f"the target {target.text} no longer matches anything",
         fix=f"Update or remove {target.text} in the same change",
         effect=Verdict.UNKNOWN,
-        file=file,
-        line=line,
-        misses_target=True,
+        location=sides.locate(target.document, ("spec", "expect", target.position)),
+        miss=TargetMiss(),
     )
 
 
@@ -197,7 +204,7 @@ def _merge(findings: Sequence[Finding], judged: Sequence[Finding]) -> Iterator[F
         key = finding.object, finding.rule
         if key in errors and finding.impacts and finding.severity != ACCEPTED:
             merged.add(key)
-            yield replace(finding, severity=ERROR, misses_target=True, judgements=errors[key].judgements)
+            yield replace(finding, severity=ERROR, miss=errors[key].miss or TargetMiss())
         else:
             yield finding
     yield from (finding for finding in judged if (finding.object, finding.rule) not in merged)

@@ -61,7 +61,6 @@ def loosening_findings(sides: ChangeInputs, old: Suite, new: Suite, excusing: Co
         *_compare_files(old, new),
     )
     for loosening in loosenings:
-        name, line = sides.locate(loosening.file.document, ("spec", *loosening.path))
         yield Finding(
             object=loosening.file.suite.name,
             rule=LOOSER_SUITE,
@@ -70,8 +69,7 @@ def loosening_findings(sides: ChangeInputs, old: Suite, new: Suite, excusing: Co
             after=loosening.after,
             message=f"the suite is loosened: {loosening.text}",
             summary=f"the change loosens the suite: {loosening.text}",
-            file=name,
-            line=line,
+            location=sides.locate(loosening.file.document, ("spec", *loosening.path)),
         )
 
 

@@ -15,7 +15,7 @@ from gxsim.analysis.targets.suite import Suite
 from gxsim.commands.changes.diff.rules.removal import RECREATED
 from gxsim.commands.changes.diff.rules.rollout import find_preemption_races, propose_for_downtime
 from gxsim.commands.changes.review.base.change import ReviewedChange
-from gxsim.commands.changes.review.findings import ERROR, EXPECTATION, INFO, WARNING, Finding, Key
+from gxsim.commands.changes.review.findings import ERROR, EXPECTATION, INFO, WARNING, Finding, Key, TargetMiss
 from gxsim.commands.changes.review.suite.acceptance import create_judge
 from gxsim.commands.changes.review.suite.downtimes import Observation, observe_judgement
 from gxsim.commands.changes.review.suite.expectation_rules import ExpectedRow, expectation_finding, summarise_target
@@ -88,7 +88,7 @@ class RolloutJudgement:
             proposal = propose_for_downtime(self._change, gaps[name]) if name in gaps else None
             needed = impact.dependency or name
             hosts = (item for item in missed if is_route(item.impact) and item.impact.dependency == impact.object)
-            finding = replace(finding, judgements=(now.judgement, *hosts))
+            finding = replace(finding, miss=TargetMiss((now.judgement, *hosts)))
             yield replace(finding, fix=proposal or finding.fix or f"Keep a pod of {needed} ready during the rollout")
 
     def excuse(self, findings: Iterable[Finding]) -> Iterator[Finding]:

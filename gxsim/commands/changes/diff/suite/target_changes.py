@@ -34,6 +34,7 @@ from gxsim.commands.changes.review.findings import (
     SEE_SURVIVE,
     WARNING,
     Finding,
+    TargetMiss,
 )
 from gxsim.commands.changes.review.suite.acceptance import without_bench_exceptions
 from gxsim.commands.changes.review.suite.downtimes import NO_OUTAGE, Observation, observe_judgement
@@ -242,7 +243,7 @@ class TargetComparison:
                 and subject._replace(object=impact.dependency) in self._regressions
             ):
                 continue  # the finding on its backend or proxy says it all
-            yield replace(self._describe_regression(subject, now), judgements=tuple(self._list_misses(subject)))
+            yield replace(self._describe_regression(subject, now), miss=TargetMiss(tuple(self._list_misses(subject))))
 
     def _list_misses(self, subject: TargetSubject) -> Iterator[Judgement]:
         """Yield the new misses of *subject* in every failure, and those of the hosts that its finding stands for."""
@@ -344,7 +345,7 @@ class TargetComparison:
                 finding = _error(name, "node-loss", now.text, f"is down {now.text}, and has no target", Verdict.AT_RISK)
                 fix = f"{SEE_SURVIVE.format(name=name)}, or give it a recovery target"
                 finding = replace(finding, fix=fix, workloads=now.workloads, cause=judgement.impact.vertex)
-                findings.append(replace(finding, judgements=(judgement,)))
+                findings.append(replace(finding, miss=TargetMiss((judgement,))))
         if findings or not survival.is_unsafe:
             return findings
         finding = _error(CLUSTER, "node-loss", "unsafe", "no longer passes gxsim survive", Verdict.AT_RISK)
@@ -361,7 +362,7 @@ def _error(name: str, rule: str, after: str, message: str, effect: Verdict) -> F
         message=message,
         summary=f"{name} {message}",
         effect=effect,
-        misses_target=True,
+        miss=TargetMiss(),
     )
 
 

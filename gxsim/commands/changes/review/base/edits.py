@@ -59,13 +59,13 @@ class ObjectEdits(dict[Key, ObjectEdit]):
 
         *known* are the findings whose cause is already an edited object, and *by_workload* indexes them.
         """
-        if finding.file:
+        if finding.location.file:
             return finding
         cause, path = finding.cause, finding.path
         if cause not in self:
             related = [by_workload[key] for key in finding.workloads if key in by_workload]
-            if related and related[0].file:
-                return replace(finding, cause=related[0].cause, file=related[0].file, line=related[0].line)
+            if related and related[0].location.file:
+                return replace(finding, cause=related[0].cause, location=related[0].location)
             cause, path = next(((other.cause, other.path) for other in related), (self.first(finding.workloads), ()))
         wide_impact_edits = [key for kind in WIDE_IMPACT_KINDS for key in self if key[0] == kind]
         cause = cause or min(
@@ -82,8 +82,8 @@ class ObjectEdits(dict[Key, ObjectEdit]):
             path = (*path, *differing_path(at_path(old.value, path), at_path(new.value, path)))
         document = new or old
         assert document is not None
-        file, line = self.sides.locate(document, path if new and (old or is_stand_in(new)) else ())
-        return replace(finding, cause=cause, file=file, line=line)
+        location = self.sides.locate(document, path if new and (old or is_stand_in(new)) else ())
+        return replace(finding, cause=cause, location=location)
 
 
 def _index_objects(documents: Sequence[Document]) -> dict[Key, Document]:

@@ -29,6 +29,7 @@ from gxsim.analysis.targets.judge import Judge
 from gxsim.analysis.targets.suite import Suite
 from gxsim.commands.changes.review.base.change import ClusterView
 from gxsim.commands.changes.review.base.edits import at_path
+from gxsim.commands.changes.review.file_line import NOWHERE, FileLine
 from gxsim.commands.changes.review.findings import Finding, Key
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
 from gxsim.kube.scheduler.plugins.taint_toleration import first_untolerated
@@ -72,7 +73,7 @@ class Inspection:
         self.permissions = load_permissions(self.cluster)
         self.own_grants = self.permissions.direct_grants
         self.minor = detect_release(self.case.model, self.cluster.nodes).release.minor
-        self._lines: dict[ObjectField, tuple[str, int | None]] = {}
+        self._lines: dict[ObjectField, FileLine] = {}
         self._computed: dict[object, object] = {}
         self.notes: list[Note] = []  # on what a rule has left out
         self.skipped_nodes: set[int] = set()  # whose failure a rule has neither simulated nor proven harmless
@@ -315,28 +316,27 @@ class Inspection:
 
     def with_location(self, finding: Finding, places: Iterable[ObjectField]) -> Finding:
         """Return *finding* with the file and line of the first of *places* that is in the input."""
-        file, line = self.locate(places)
-        return replace(finding, file=file, line=line)
+        return replace(finding, location=self.locate(places))
 
     def with_cause_location(self, finding: Finding) -> Finding:
         """Return *finding* with the file and line of the field that causes it."""
         return self.with_location(finding, [ObjectField(finding.cause, finding.path)] if finding.cause else [])
 
-    def locate(self, places: Iterable[ObjectField]) -> tuple[str, int | None]:
-        """Return the file and line of the first of *places* whose object is in the input, or ("", None)."""
+    def locate(self, places: Iterable[ObjectField]) -> FileLine:
+        """Return the file and line of the first of *places* whose object is in the input, if any."""
         place = next((place for place in places if place.key in self.documents), None)
         if place is None:
-            return "", None
+            return NOWHERE
         if place not in self._lines:
             self._lines[place] = self.locate_source(self.documents[place.key].at(place.path))
         return self._lines[place]
 
-    def locate_source(self, source: str) -> tuple[str, int | None]:
+    def locate_source(self, source: str) -> FileLine:
         """Split ``file:line`` into the file name to display and the line number, which is None if absent."""
         file, _, line = source.rpartition(":")
         if not line.isdigit():
-            return source, None
-        return self.displayed_name(file), int(line)
+            return FileLine(source)
+        return FileLine(self.displayed_name(file), int(line))
 
     def displayed_name(self, file: str) -> str:
         """Return the name under which findings show *file*."""

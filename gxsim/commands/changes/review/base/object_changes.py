@@ -2,9 +2,12 @@
 
 from collections.abc import Iterator
 from enum import StrEnum
-from typing import Any, NamedTuple
+from typing import Any
+
+from msgspec import Struct
 
 from gxsim.commands.changes.review.base.edits import ObjectEdits, at_path
+from gxsim.commands.changes.review.file_line import NOWHERE, FileLine
 from gxsim.commands.changes.review.findings import FieldPath, Key
 from gxsim.loader.custom_resources.argo_rollouts import ROLLOUT, ROLLOUT_STRATEGY, rollout_strategy
 from gxsim.loader.files.documents import Document
@@ -30,7 +33,7 @@ class ChangeType(StrEnum):
     REMOVE = "remove"
 
 
-class FieldChange(NamedTuple):
+class FieldChange(Struct, frozen=True):
     """A field that differs. *old* and *new* are empty if the value is absent, not a scalar or possibly secret."""
 
     path: FieldPath
@@ -39,14 +42,13 @@ class FieldChange(NamedTuple):
     new: str = ""
 
 
-class ObjectChange(NamedTuple):
+class ObjectChange(Struct, frozen=True):
     """An object that differs, at the line of its first changed field."""
 
     key: Key
     action: ChangeType
     fields: tuple[FieldChange, ...] = ()
-    file: str = ""
-    line: int | None = None
+    location: FileLine = NOWHERE
     written_kind: str = ""  # set if the manifest has another kind than ``key``, as a Rollout does
 
 
@@ -60,13 +62,11 @@ def list_object_changes(edits: ObjectEdits) -> list[ObjectChange]:
         fields = tuple(sorted(_changed_fields(key[0], old, new), key=_is_metadata)) if old and new else ()
         if old and new and not fields:
             continue
-        change = ObjectChange(
-            key, _action(old, new), fields, written_kind=ROLLOUT if rollout_strategy(document) else ""
-        )
+        location = NOWHERE
         if len(changes) < MAX_LOCATED:
-            file, line = edits.sides.locate(document, fields[0].path if fields else ())
-            change = change._replace(file=file, line=line)
-        changes.append(change)
+            location = edits.sides.locate(document, fields[0].path if fields else ())
+        written_kind = ROLLOUT if rollout_strategy(document) else ""
+        changes.append(ObjectChange(key, _action(old, new), fields, location, written_kind))
     return changes
 
 

@@ -6,6 +6,7 @@ from dataclasses import replace
 from textwrap import shorten
 
 from gxsim.analysis.base.verdict import Verdict
+from gxsim.commands.changes.review.file_line import FileLine
 from gxsim.commands.changes.review.findings import ERROR, UNRENDERED, Finding, Key, qualified_name
 from gxsim.loader.render.unrendered import Unrendered, UnrenderedCause
 from gxsim.model.base.notes import Note, NoteCode
@@ -64,8 +65,7 @@ def unrendered_findings(entries: Iterable[Unrendered]) -> Iterator[Finding]:
             effect=Verdict.UNKNOWN,
             cause=key,
             target_namespace=first.target_namespace,
-            file=first.file,
-            line=first.line,
+            location=FileLine(first.file, first.line),
         )
 
 

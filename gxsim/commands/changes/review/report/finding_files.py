@@ -9,6 +9,7 @@ from urllib.parse import quote
 
 from msgspec import structs
 
+from gxsim.commands.changes.review.file_line import FileLine
 from gxsim.commands.changes.review.findings import (
     ACCEPTED,
     CATALOGUE,
@@ -20,7 +21,6 @@ from gxsim.commands.changes.review.findings import (
     FindingRow,
     is_failing,
 )
-from gxsim.commands.changes.review.report.findings import format_location
 from gxsim.commands.changes.review.source.repository import repository_path
 from gxsim.model.base.table import Table
 from gxsim.report.text.junit import JUnitCase, junit_xml
@@ -111,7 +111,7 @@ def junit(findings: Table[FindingRow], fail_on: str, command: str = "diff") -> s
             group=row.object,
             name=name,
             failure=_message(row) if is_failing(row.rule, row.severity, fail_on) else "",
-            detail=": ".join(filter(None, (format_location(row.file, row.line), _message(row)))),
+            detail=": ".join(filter(None, (str(FileLine(row.file, row.line)), _message(row)))),
             skipped=_exception(row),
         )
         for row, name in _name_rows(findings)

@@ -18,10 +18,12 @@ from gxsim.commands.changes.review.findings import (
 from gxsim.commands.changes.review.suite.expectation_rules import HOLDS, ExpectedRow
 from gxsim.loader.scenario.kinds import bundled_name
 from gxsim.model.base.table import Table
+from gxsim.model.spec.suite import Accepted
 from gxsim.report.common.assumed import mark_assumed
 from gxsim.report.common.scheduler_reasons import filter_error, short_refusal
 from gxsim.report.text.formatting import listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, row
+from gxsim.report.text.table_drawing import draw_table
 from gxsim.util.sentences import as_sentence, with_remark
 from gxsim.util.units import counted
 
@@ -34,11 +36,6 @@ LEVELS = {
 COUNT_NOUNS = {ERROR: "error", WARNING: "warning", ACCEPTED: "accepted finding"}
 MAX_HEADLINE_LENGTH = 88
 LOWER_CASE_WORDS = ("kubectl", "helm")
-
-
-def format_location(file: str, line: int | None) -> str:
-    """Return ``file:line``, or as much of it as is known."""
-    return f"{file}:{line}" if file and line else file
 
 
 def format_message(finding: Finding) -> str:
@@ -65,21 +62,21 @@ def findings_grid(findings: Iterable[Finding], fixes: Table) -> Grid:
     by_finding, rows = index_fixes(fixes), []
     for finding in findings:
         text = _describe(finding, by_finding.get(finding.key))
-        rows.append(row(LEVELS[finding.severity], finding.rule, text, format_location(finding.file, finding.line)))
+        rows.append(row(LEVELS[finding.severity], finding.rule, text, str(finding.location)))
     columns = tuple(Heading(title, keep_if_constant=True) for title in ("Level", "Rule", "Finding", "Where"))
     return Grid(name="findings", title="All findings", columns=columns, rows=tuple(rows))
 
 
 def _describe(finding: Finding, fix: Fix | None) -> str:
     text = f"{finding.object}: {format_message(finding)}."
-    if finding.severity == ACCEPTED:
-        return f"{text} {format_exception(finding)}."
+    if finding.severity == ACCEPTED and finding.exception:
+        return f"{text} {format_exception(finding.exception)}."
     return f"{text} {fix.label}: " + fix.text if fix and finding.needs_action else text
 
 
-def format_exception(finding: Finding) -> str:
-    """Say until when and why an exception accepts *finding*."""
-    return f"Exception until {finding.last_day}: {finding.reason.strip().rstrip('.')}"
+def format_exception(exception: Accepted) -> str:
+    """Say until when and why *exception* accepts a finding."""
+    return f"Exception until {exception.last_day}: {exception.reason.strip().rstrip('.')}"
 
 
 def describe_objectives(rows: Iterable[ExpectedRow]) -> Iterator[str]:
@@ -121,12 +118,6 @@ def idle_exceptions(exceptions: Table[ExceptionRow], *, is_change: bool = False)
             yield f"{state.capitalize()} {noun}: {listed(names, 2)}."
 
 
-def table_grid(table: Table, title: str, *names: str) -> Grid:
-    """Show the columns *names* of *table*, followed by ``file:line`` if it has those columns."""
-    columns = [Heading(table.schema[name].title or name) for name in names]
-    rows = [[str(cells[name]) for name in names] for cells in table.rows()]
-    if "file" in table.columns:
-        columns.append(Heading("Where"))
-        for texts, cells in zip(rows, table.rows(), strict=True):
-            texts.append(format_location(cells["file"], cells["line"]))
-    return Grid(name=table.name, title=title, columns=tuple(columns), rows=tuple(row(*texts) for texts in rows))
+def exceptions_grid(exceptions: Table[ExceptionRow]) -> Grid:
+    """Tabulate the exceptions of the suite, and whether each is used."""
+    return draw_table(exceptions, "Exceptions", "object", "rule", "reason", "last_day", "state")

@@ -14,6 +14,7 @@ from typing import NamedTuple, Protocol
 
 from gxsim.analysis.inputs.case import Input, Scheduler
 from gxsim.analysis.inputs.edit import WITH_SOURCE
+from gxsim.commands.changes.review.file_line import NOWHERE, FileLine
 from gxsim.commands.changes.review.findings import FieldPath
 from gxsim.commands.changes.review.source.both_sides import SideLoader, Variables, load_both_sides
 from gxsim.commands.changes.review.source.changed_files import (
@@ -101,19 +102,19 @@ class ChangeInputs:
     sources: RenderedSources = field(default_factory=RenderedSources)
     repaired: tuple[Unrendered, ...] = ()
 
-    def locate(self, document: Document, path: FieldPath) -> tuple[str, int | None]:
+    def locate(self, document: Document, path: FieldPath) -> FileLine:
         """Return the file and line of the field at *path* in a *document* of either side.
 
         The line is None if unknown. A field that an option has set is located at its object, and an object that an
         option has created has no file.
         """
         if document.file in OPTION_SOURCES:
-            return "", None
+            return NOWHERE
         if document.written_at(path)[0].file in OPTION_SOURCES:
             path = ()
         file, _, text = document.at(path).rpartition(":")
         file, line = self.sources.locate(document, path) or (file, int(text))
-        return self.displayed_name(file), line
+        return FileLine(self.displayed_name(file), line)
 
     def find_deploy_unit(self, document: Document) -> object:
         """Return a value that is equal for the new manifests of one release, chart or kustomization.

@@ -21,7 +21,7 @@ from gxsim.analysis.targets.root_causes import JudgedFailure
 from gxsim.analysis.targets.suite import Suite
 from gxsim.analysis.targets.unseen import NO_ENDPOINT, find_absent_backends
 from gxsim.commands.changes.review.base.change import ClusterView
-from gxsim.commands.changes.review.findings import ACCEPTED, ERROR, EXPECTATION, INFO, Finding
+from gxsim.commands.changes.review.findings import ACCEPTED, ERROR, EXPECTATION, INFO, Finding, TargetMiss
 from gxsim.model.base.notes import Gap
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Table
@@ -51,7 +51,8 @@ def propose_for_findings(
     judgements, by_name = list[Judgement](), list(list_acceptable_gaps(gaps))
     for finding in findings:
         judged = judge.judge(finding.impacts, finding.failure) if finding.failure else ()
-        unsettled = [judgement for judgement in (*finding.judgements, *judged) if not judgement.is_settled]
+        missed = finding.miss.judgements if finding.miss else ()
+        unsettled = [judgement for judgement in (*missed, *judged) if not judgement.is_settled]
         if accepts_impacts and unsettled and all(map(can_be_accepted, unsettled)):
             judgements += unsettled
         else:
@@ -128,7 +129,8 @@ class Acceptance:
             return finding
         # Downtime after a node or zone failure has an error of its own, which names the target.
         is_only_report = finding.rule == DATA_LOSS or finding.failure is Disruption.DRAIN
-        return replace(finding, severity=ERROR if is_only_report else finding.severity, misses_target=True)
+        severity = ERROR if is_only_report else finding.severity
+        return replace(finding, severity=severity, miss=finding.miss or TargetMiss())
 
     def _find_exception(self, finding: Finding) -> Accepted | None:
         """Return the exception that names *finding*. A Suite accepts lost data only by that rule."""
@@ -147,6 +149,4 @@ class Acceptance:
 
 def accept(finding: Finding, exception: Accepted) -> Finding:
     """Return *finding* as accepted by *exception*."""
-    return replace(
-        finding, severity=ACCEPTED, reason=exception.reason, last_day=exception.last_day, exception=exception
-    )
+    return replace(finding, severity=ACCEPTED, exception=exception)

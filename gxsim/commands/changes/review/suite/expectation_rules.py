@@ -20,7 +20,7 @@ from gxsim.analysis.targets.judge import Judge, Judgement, Status
 from gxsim.analysis.targets.suite import Suite, Target
 from gxsim.commands.changes.review.base.change import ClusterView, ReviewedChange
 from gxsim.commands.changes.review.base.failure_causes import NODE_TIMING_TOLERANCE_S, get_causes
-from gxsim.commands.changes.review.findings import ACCEPTED, CLUSTER, ERROR, EXPECTATION, Finding
+from gxsim.commands.changes.review.findings import ACCEPTED, CLUSTER, ERROR, EXPECTATION, Finding, TargetMiss
 from gxsim.commands.changes.review.suite.acceptance import create_judge
 from gxsim.commands.changes.review.suite.downtimes import NO_OUTAGE, Observation, is_bounded
 from gxsim.commands.changes.review.suite.expectations import ExpectationEvaluator, badness, rank_observations
@@ -237,7 +237,7 @@ def expectation_finding(side: ClusterView, expectation: Expectation, name: str, 
         fix="" if now.is_known else next_step,
         workloads=now.workloads,
         group_objects=now.group_objects,
-        misses_target=True,
+        miss=TargetMiss(),
     )
     if is_reserve(expectation) and now.is_known:
         fix = "Lower the requests, or add the nodes that gxsim size plans with this suite"

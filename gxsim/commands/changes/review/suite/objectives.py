@@ -8,7 +8,7 @@ from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.targets.judge import Status
 from gxsim.commands.changes.review.base.change import ClusterView
-from gxsim.commands.changes.review.findings import ERROR, EXPECTATION, NOT_JUDGED, WARNING, Finding
+from gxsim.commands.changes.review.findings import ERROR, EXPECTATION, NOT_JUDGED, WARNING, Finding, TargetMiss
 from gxsim.commands.changes.review.suite.acceptance import accept
 from gxsim.commands.changes.review.suite.downtimes import Observation
 from gxsim.model.spec.suite import ANSWERED, Disruption
@@ -53,7 +53,7 @@ def objective_finding(side: ClusterView, result: ObjectiveResult) -> Finding:
         workloads=(cause.workload.full_key,) if cause and cause.workload else (),
         target_namespace="",
         failure=Disruption(objective.failure) if objective.failure else None,
-        misses_target=not result.is_close_call,
+        miss=None if result.is_close_call else TargetMiss(),
         assumption=None if result.lost_steps else find_assumed_load(side.placed.case.model).requests,
     )
     return accept(finding, result.exception) if result.exception else finding

@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from gxsim.analysis.base.fix_table import tabulate_fixes
+from gxsim.commands.changes.review.file_line import FileLine
 from gxsim.commands.changes.review.findings import ERROR, EXPECTATION, findings_table
 from gxsim.commands.changes.review.findings import Finding as ChangeFinding
 from gxsim.commands.changes.review.fixes import list_untried_fixes
@@ -70,8 +71,7 @@ def failures_table(findings: Sequence[MetricComparison], suite: Path) -> Table:
             after=format_number(finding.now),
             message=describe_failure(finding),
             summary=describe_failure(finding),
-            file=str(suite),
-            line=lines.get(finding.case),
+            location=FileLine(str(suite), lines.get(finding.case)),
         )
         for finding in findings
         if has_failure([finding])

@@ -7,7 +7,7 @@ from typing import Any
 
 from gxsim.analysis.base.fix_table import list_fixes, select_fixes
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.commands.changes.review.report.findings import MAX_HEADLINE_LENGTH, idle_exceptions, table_grid
+from gxsim.commands.changes.review.report.findings import MAX_HEADLINE_LENGTH, exceptions_grid, idle_exceptions
 from gxsim.commands.studies.bench.bench import (
     REGRESSIONS,
     UNMET_EXPECTATIONS,
@@ -224,7 +224,7 @@ def _detail_grids(result: BenchResult, changes: Sequence[MetricComparison]) -> I
         rows=tuple(row(change.case, metric_title(change.figure), change.detail) for change in changes if change.detail),
     )
     yield _metrics_grid(result.measured, (METRIC_TITLES if changes else {}) | FURTHER_METRIC_TITLES)
-    yield table_grid(result.exceptions, "Exceptions", "object", "rule", "reason", "last_day", "state")
+    yield exceptions_grid(result.exceptions)
     for case in result.measured:
         if case.beginning is not None:
             yield replace(input_grid(case.beginning), title=f"Input of case {case.name}")

@@ -220,7 +220,7 @@ def test_check_reports_the_state_that_diff_rejects(tmp_path, fault, severity, ru
     new = builders.write_list(tmp_path / "new.json", [*others, fault])
     assert gxsim.diff(old, new).fails
     findings = gxsim.check(new).all_findings
-    assert (severity, rule) in [(finding.severity, finding.rule) for finding in findings if finding.line]
+    assert (severity, rule) in [(finding.severity, finding.rule) for finding in findings if finding.location.line]
 
 
 def test_copied_selector_is_one_entry(check):

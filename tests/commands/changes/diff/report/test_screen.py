@@ -194,7 +194,9 @@ def test_the_fix_of_a_new_workload_points_to_it_and_not_to_its_service(tmp_path)
     old = [builders.deployment("shop/web", 2, cpu="100m")]
     review = diff_objects(tmp_path, old, [*old, builders.deployment("shop/ui", 1), builders.service("shop/ui")])
     [added] = [change for change in review.object_changes if change.key[0] == "Deployment"]
-    assert [cause.block.place for cause in list_cause_blocks(review)] == [f"{added.file}:{added.line}"]
+    assert [cause.block.place for cause in list_cause_blocks(review)] == [
+        f"{added.location.file}:{added.location.line}"
+    ]
 
 
 @pytest.mark.slow

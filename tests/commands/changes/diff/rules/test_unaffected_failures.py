@@ -83,7 +83,7 @@ def test_an_edit_that_takes_the_capacity_for_another_workload_misses_its_target(
     mail = app("mail", cpu="3", tolerations=tolerating(10))
     full = serving(on_pool("a", "filler", cpu="2"), "a")
     result, _ = review(suite(TARGET), mail=mail, live=full, new=on_pool("web", "web", 2, cpu="1500m"))
-    assert "shop/mail" in {finding.object for finding in result.all_findings if finding.misses_target}
+    assert "shop/mail" in {finding.object for finding in result.all_findings if finding.miss}
 
 
 @pytest.mark.parametrize(
@@ -121,7 +121,7 @@ def test_a_moved_pod_may_leave_no_capacity_once_a_job_runs(review, tmp_path):
     report = cron_job("e", "2", schedule="* * * * *", concurrencyPolicy="Forbid")
     old, new = (on_pool(pool, "batch", cpu="1500m") for pool in "ae")
     result, _ = review(suite(TARGET), model, new=new, live=[*nodes, *queue, report, *serving(old, "a")])
-    assert "shop/queue" in {finding.object for finding in result.all_findings if finding.misses_target}
+    assert "shop/queue" in {finding.object for finding in result.all_findings if finding.miss}
 
 
 @pytest.mark.parametrize(("percent", "expected"), [(40, "acd"), (52, "abcd")])

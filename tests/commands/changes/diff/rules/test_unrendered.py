@@ -66,7 +66,9 @@ def test_a_changed_release_is_unknown(old, new, allowed):
     result = review([*old, WEB], [*new, WEB], allow_unrendered=allowed)
     assert (result.verdict, result.fails) == (Verdict.UNKNOWN, not allowed)
     assert not any("HelmRelease" in name for name in result.unjudged)
-    assert [(finding.object, finding.line) for finding in result.all_findings] == [("shop/queue", 1)] * (not allowed)
+    assert [(finding.object, finding.location.line) for finding in result.all_findings] == [("shop/queue", 1)] * (
+        not allowed
+    )
 
 
 @pytest.mark.slow

@@ -8,12 +8,13 @@ import pytest
 import gxsim
 from gxsim.analysis.targets.suite import resolve_suite
 from gxsim.commands.changes.diff.suite import loosening
+from gxsim.commands.changes.review.file_line import FileLine
 from gxsim.model.spec.suite import Accepted, BenchCase, BenchSuite
 from tests.support import builders as b
 
 NODES = [b.node(name, zone=name) for name in "abc"]
 BACKGROUND = {"gxsim/impact-class": "background"}
-ANYWHERE = SimpleNamespace(locate=lambda document, path: (document.file, None))
+ANYWHERE = SimpleNamespace(locate=lambda document, path: FileLine(document.file))
 
 # The fields that have a comparison of their own, and those that cannot loosen anything.
 OTHER_SUITE_FIELDS = ("expect", "error_share_fraction", "exceptions", "cases", "tolerance")

@@ -108,8 +108,8 @@ def test_a_tighter_target_is_located_in_its_own_suite(tmp_path):
         )
         b.write_yaml(tmp_path / side / "targets.yaml", [suite(f"unavailable(*) < {limit}")])
     (finding,) = gxsim.diff(tmp_path / "old", tmp_path / "new").all_findings
-    assert finding.file.endswith("new/targets.yaml")
-    assert "< 2m" in (tmp_path / "new/targets.yaml").read_text().splitlines()[finding.line - 1]
+    assert finding.location.file.endswith("new/targets.yaml")
+    assert "< 2m" in (tmp_path / "new/targets.yaml").read_text().splitlines()[finding.location.line - 1]
 
 
 @pytest.mark.slow

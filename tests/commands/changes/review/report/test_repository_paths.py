@@ -7,6 +7,7 @@ from typer.testing import CliRunner
 
 from gxsim.analysis.base.fix_table import tabulate_fixes
 from gxsim.cli import app
+from gxsim.commands.changes.review.file_line import FileLine
 from gxsim.commands.changes.review.findings import Finding, findings_table
 from gxsim.commands.changes.review.report.finding_files import with_repository_paths
 from tests.support.builders import deployment, node, pdb, write_list
@@ -35,6 +36,6 @@ def test_input_that_is_no_file_keeps_its_name(tmp_path, monkeypatch, name):
     (tmp_path / ".git").mkdir()
     (tmp_path / "deploy").mkdir()
     monkeypatch.chdir(tmp_path / "deploy")
-    finding = Finding.on(("Node", "", "a"), "node-loss", "warning", "fails", file=name)
+    finding = Finding.on(("Node", "", "a"), "node-loss", "warning", "fails", location=FileLine(name))
     findings = findings_table([finding], tabulate_fixes(()))
     assert list(with_repository_paths(findings, {}).columns["file"]) == [name]
