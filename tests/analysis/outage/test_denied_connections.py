@@ -70,7 +70,7 @@ def scale(name, replicas):
 
 
 def all_denials(run):
-    return list(denied_connections_table(run.case, Health(run.timeline, run.case.model))[0].rows())
+    return denied_connections_table(run.case, Health(run.timeline, run.case.model))[0].records()
 
 
 def random_policies(rng):
@@ -96,8 +96,8 @@ def test_later_denials_are_those_of_the_full_table(tmp_path, seed):
     jobs += [discovery_job("endpoints", "service_name", name) for name in IMAGES]
     run = observe(tmp_path, [*workloads, *random_policies(rng)], rng.sample(jobs, 4), fault, rng.choice([(), NEEDS]))
     denials = all_denials(run)
-    earlier = {identify_connection(row) for row in denials if row["from_s"] < FAULT_S}
-    assert list(later_denials_table(run).rows()) == [row for row in denials if identify_connection(row) not in earlier]
+    earlier = {identify_connection(row) for row in denials if row.from_s < FAULT_S}
+    assert later_denials_table(run).records() == [row for row in denials if identify_connection(row) not in earlier]
 
 
 @pytest.mark.slow_variations
@@ -164,4 +164,6 @@ def test_scaling_finds_a_policy_that_selects_only_the_new_ordinal(tmp_path):
     isolation["spec"]["podSelector"] = {"matchLabels": {"statefulset.kubernetes.io/pod-name": "db-2"}}
     objects = [workload("web"), workload("cart"), workload("db", kind="StatefulSet"), isolation]
     run = observe(tmp_path, objects, [], APPLY, NEEDS)
-    assert [(row["caller"], row["target"]) for row in all_denials(run)] == [(f"{NAMESPACE}/cart", f"{NAMESPACE}/db")]
+    assert [(str(row.caller), str(row.target)) for row in all_denials(run)] == [
+        (f"{NAMESPACE}/cart", f"{NAMESPACE}/db")
+    ]

@@ -28,7 +28,7 @@ def advise(impact, *, degradations=(), faults=(), **rows):
     """Return the advice on *impact*, if any, for a run whose tables have one of *rows* each."""
     run = SimpleNamespace(
         ledgers=[SimpleNamespace(name="main", ledger=LEDGER)],
-        tables={name: SimpleNamespace(rows=lambda row=row: [row]) for name, row in rows.items()},
+        tables={name: SimpleNamespace(records=lambda row=row: [SimpleNamespace(**row)]) for name, row in rows.items()},
         timeline=SimpleNamespace(degradations=degradations, fault_events=faults),
         case=SimpleNamespace(scenario=SimpleNamespace(faults=faults)),
     )

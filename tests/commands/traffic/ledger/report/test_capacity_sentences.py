@@ -10,7 +10,7 @@ from gxsim.report.common.answer import Detail
 
 def describe(*, low_latency_s=1.2, has_rates=False, impacts=(), faults=()):
     limit = {"channel": "main", "cause": "validation", "low_latency_s": low_latency_s, "high_latency_s": 1.8}
-    tables = {"ledger_limit": SimpleNamespace(rows=lambda: [limit])}
+    tables = {"ledger_limit": SimpleNamespace(records=lambda: [SimpleNamespace(**limit)])}
     run = SimpleNamespace(tables=tables, case=SimpleNamespace(scenario=SimpleNamespace(faults=faults)))
     return _describe_capacity(SimpleNamespace(result=run, impacts=impacts), "main", has_rates=has_rates)
 
