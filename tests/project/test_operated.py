@@ -229,10 +229,10 @@ def test_a_long_list_of_outages_names_the_root_cause_before_its_dependants() -> 
 @pytest.mark.slow
 def test_survive_finds_that_the_failure_of_any_node_stops_the_channel() -> None:
     damages = gxsim.survive(scenario_case(OPERATED), sizes=1, score=False).damages
-    causes = [{"lost": damage.label, **row} for damage in damages if damage.label in NODES for row in damage.causes]
-    permanent = [row for row in causes if row["state"] == "fails" and row["to_s"] is None]
-    assert {row["lost"] for row in permanent if row["object"] == "mainnet"} == set(NODES)
-    assert {row["lost"] for row in permanent if row["object"] == "admin"} == {"srv1089618", "srv1117946"}
+    causes = [(damage.label, row) for damage in damages if damage.label in NODES for row in damage.causes]
+    permanent = [(node, str(row.object)) for node, row in causes if row.state == "fails" and row.to_s is None]
+    assert {node for node, name in permanent if name == "mainnet"} == set(NODES)
+    assert {node for node, name in permanent if name == "admin"} == {"srv1089618", "srv1117946"}
 
 
 @pytest.mark.slow

@@ -67,9 +67,9 @@ def has_taint(fixes):
 def rollouts(monkeypatch):
     rolled_out, apply_changes = [], Question.apply_changes
 
-    def record(self, changes):
+    def record(self, changes, **options):
         rolled_out.append(changes)
-        return apply_changes(self, changes)
+        return apply_changes(self, changes, **options)
 
     monkeypatch.setattr(Question, "apply_changes", record)
     return rolled_out

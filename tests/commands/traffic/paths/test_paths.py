@@ -224,7 +224,7 @@ def test_users_and_pods_leave_a_removed_node(tmp_path):
     command = ["paths", "-f", str(file), "--load", "2x", "--remove-node", "a", "-o", "rows"]
     tables = json.loads(CliRunner().invoke(app, command).stdout)["tables"]
     total = tables["paths"][-1]
-    assert (total.rate, total.answered_percent) == (pytest.approx(20, rel=0.05), 100)
+    assert (total["rate"], total["answered_percent"]) == (pytest.approx(20, rel=0.05), 100)
     assert {row["node"] for row in tables["traffic_nodes"]} == set("bcd")
 
 
