@@ -84,4 +84,4 @@ def test_only_assumed_growth_is_marked(source, is_marked):
     growth = tuple(replace(entry, source=source) for entry in case.model.growth)
     result = gxsim.forecast(replace(case, model=replace(case.model, growth=growth)), paths=100)
     assert_marked(result, is_marked)
-    assert "requests fail" in render(result).headline
+    assert "requests then fail" in render(result).headline
