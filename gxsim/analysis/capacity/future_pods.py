@@ -41,11 +41,8 @@ class FuturePods:
 
     def describe_capped_hpas(self, changed: FuturePods) -> list[str]:
         """Describe each HPA that can reach its maxReplicas in this cluster but not in the *changed* one."""
-        return [
-            _describe_hpa_regression(old, new)
-            for old, new in self._hpas_with_less_capacity(changed)
-            if not old.limited_by
-        ]
+        hpas = self._hpas_with_less_capacity(changed)
+        return [_describe_hpa_regression(old, new) for old, new in hpas if not old.limited_by]
 
     def caveats(self, changed: FuturePods) -> Iterator[str]:
         """Describe a minor regression in the *changed* cluster: an HPA with less capacity, or more Pending pods at

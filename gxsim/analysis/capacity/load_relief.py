@@ -234,7 +234,7 @@ class LoadReliever:
                 overloads = [excess.cause for excess in excesses.values() if not excess.is_precaution]
                 starved = [cause.subject for cause in overloads if cause.is_node_bound]
                 self._note_busy_pools(placer, factor, map(str, starved))
-                chooser = _Chooser(placer, placement, factor, max(lead, MARGIN), self._largest_milli)
+                chooser = _Chooser(placer, placement, factor, lead, self._largest_milli)
                 reliefs += self._choose(chooser, excesses, may_raise=attempt < MAX_ATTEMPTS)
             if any(relief.lever is not Lever.DECIDE for relief in reliefs):
                 break  # Rescheduling is expensive, and can wait until the survivors carry the load.
@@ -265,7 +265,7 @@ class LoadReliever:
                     excesses[key] = excess._replace(is_skewed=True)
         if not excesses:
             return []
-        chooser = _Chooser(placer, placement, factor, max(lead, MARGIN), self._largest_milli)
+        chooser = _Chooser(placer, placement, factor, lead, self._largest_milli)
         return self._choose(chooser, excesses, may_raise=True)
 
     def _choose(self, chooser: _Chooser, excesses: Mapping[LimitKey, _Excess], *, may_raise: bool) -> list[Relief]:
@@ -384,12 +384,8 @@ class _Chooser:
     """Chooses levers and amounts for the pods of one *placement* with all nodes up."""
 
     def __init__(self, placer: LoadPlacer, placement: LoadPlacement, factor: float, lead: float, largest_milli: int):
-        self._state, self._cpu, self._lead, self._largest_milli = (
-            placement.cpu.state,
-            placement.cpu,
-            lead,
-            largest_milli,
-        )
+        self._state, self._cpu = placement.cpu.state, placement.cpu
+        self._lead, self._largest_milli = max(lead, MARGIN), largest_milli
         self._wanted_milli = placement.measure_pods(placer.build_load(factor))[1]
         self._free_milli = (self._state.allocatable - self._state.requested)[:, CPU]
         self._pods = list_active_pods(self._state)

@@ -146,16 +146,13 @@ class _OverloadFinder:
             busy_unix_s = self.replay_start_unix_s + middle_s
         utilisation, row = self.measured[moment], rows[int(by_row[moment].argmax())]
         shortage = self.meter.explain(utilisation, row)
-        if shortage.workload is None:
-            causes: Iterable[Reason | None] = ()
-        elif middle_s is None:
-            causes = self._find_blockers(
-                shortage, self._find_owner(utilisation, row), start_s, is_permanent=is_permanent
-            )
-        else:
-            causes = self._find_blockers_at(
-                shortage, self._find_owner(utilisation, row), utilisation.pods[row], middle_s
-            )
+        causes: Iterable[Reason | None] = ()
+        if shortage.workload is not None:
+            owner = self._find_owner(utilisation, row)
+            if middle_s is None:
+                causes = self._find_blockers(shortage, owner, start_s, is_permanent=is_permanent)
+            else:
+                causes = self._find_blockers_at(shortage, owner, utilisation.pods[row], middle_s)
         blockers = tuple(filter(None, causes))
         return Overload(
             workload=subject,

@@ -31,7 +31,6 @@ from gxsim.util.units import human_cpu
 
 DOMAINS = {N_MINUS_1: "node", ZONE_DOWN: "zone"}
 FAILURES = {situation: f"a {domain}" for situation, domain in DOMAINS.items()}
-SITUATIONS = {NOW: "no node failing", N_MINUS_1: "a node down", ZONE_DOWN: "a zone down"}
 # Values of result tables that do not explain themselves on a screen.
 BOTTLENECKS: dict[str, str] = {
     Bottleneck.BUSY_NODES: "node CPU",

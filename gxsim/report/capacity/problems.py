@@ -1,4 +1,4 @@
-"""The blocks that ``headroom`` and ``size`` share, each with its harm and its sentence for the headline."""
+"""The blocks and sentences that the capacity commands share. A block has its harm and a sentence for the headline."""
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
@@ -7,8 +7,10 @@ from typing import NamedTuple
 from gxsim.analysis.base.fix_table import Fix, select_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.capacity.capacity_fixes import Concern
+from gxsim.analysis.capacity.large_pods import PreemptionSaving
 from gxsim.analysis.capacity.pending_pods import name_workload
 from gxsim.analysis.capacity.sizing.limit import surviving_nodes
+from gxsim.analysis.capacity.spare_replicas import RedundancySaving
 from gxsim.analysis.edits.demand_growth import AddedDemand
 from gxsim.analysis.edits.replica_growth import ReplicaCap
 from gxsim.analysis.fit.outcomes import PendingPods
@@ -17,19 +19,20 @@ from gxsim.analysis.placement.reserves import ReserveCheck
 from gxsim.analysis.placement.unschedulable import INELIGIBLE_NODES
 from gxsim.kube.state.volume_nodes import describe_volume_topology, pinning_volumes
 from gxsim.model.k8s.fit_error import Constraint
-from gxsim.report.capacity.added_demand import describe_caps
 from gxsim.report.capacity.names import join_names
 from gxsim.report.capacity.reserves import describe_reserve_problems
 from gxsim.report.common.answer import verdict_tone
 from gxsim.report.common.block import Block
 from gxsim.report.common.scheduler_reasons import filter_error
 from gxsim.report.text.formatting import counted, listed, plural
+from gxsim.report.text.short_names import list_first_names
 from gxsim.simulation.reasons import brief_text
 from gxsim.util.sentences import NamedNode, Sentence, join_sentences
 from gxsim.util.units import human_bytes, human_cpu
 
 MAX_NAMES_LENGTH = 44
 VOLUME_PLACES = {Constraint.VOLUME_NODE_AFFINITY, Constraint.VOLUME_ZONE}
+EVEN_GAPS = "Such a pod needs a large gap on one node, but the scheduler fills all nodes evenly."
 
 
 class CapacityProblem(NamedTuple):
@@ -138,3 +141,49 @@ def list_reserve_problems(check: ReserveCheck) -> Iterator[CapacityProblem]:
         reserves = [level.reserve for level in check.missed or check.unknown] or list(check.unmatched)
         title = f"Reserve {reserves[0].text}: {outcome}"
         yield CapacityProblem((Concern.RESERVE,), check.verdict, title, join_sentences(sentences), sentences[0])
+
+
+def describe_added_pods(added: AddedDemand | None) -> Iterator[str]:
+    """Yield a sentence that counts the pods that growth adds, if there are any."""
+    if added and (pods := added.replicas + added.stand_ins):
+        yield f"The growth adds {counted(pods, 'pod')} like today's."
+
+
+def describe_caps(caps: Sequence[ReplicaCap]) -> Iterator[str]:
+    """Yield a sentence on the HPA that is furthest from the wanted replicas, if there is one."""
+    for cap in caps[:1]:
+        name = join_names([str(cap.workload)], 36)
+        yield f"{name} needs {cap.wanted} replicas, but its HPA allows {cap.hpa.max_replicas}."
+
+
+def describe_floors(floors: Sequence[ReplicaCap]) -> Iterator[str]:
+    """Yield a sentence on the first HPA that keeps more replicas than are wanted, if there is one."""
+    for floor in floors[:1]:
+        name, replicas = join_names([str(floor.workload)], 36), counted(floor.hpa.min_replicas, "replica")
+        yield f"The HPA of {name} keeps {replicas}, not {floor.wanted}."
+
+
+def describe_large_pods(saving: PreemptionSaving, nodes: float) -> str:
+    """Say, for a headline, that a plan buys so many *nodes* for the workloads of *saving*."""
+    names = join_names(saving.workloads, MAX_NAMES_LENGTH)
+    return f"Making room for the large pods of {names} takes {_format_new_nodes(nodes)}."
+
+
+def title_large_pods(saving: PreemptionSaving, nodes: float) -> str:
+    """Title the block that says the same."""
+    return f"{join_names(saving.workloads, MAX_NAMES_LENGTH)}: room for large pods takes {_format_new_nodes(nodes)}"
+
+
+def _format_new_nodes(nodes: float) -> str:
+    return f"{round(nodes, 1):g} of the new nodes"
+
+
+def describe_redundancy_saving(saving: RedundancySaving) -> str:
+    """Name the workloads whose spare replicas cost nodes, and how many nodes that is."""
+    optional = f"{saving.planned - saving.nodes} of {counted(saving.planned, 'new node')}"
+    if not saving.nodes:
+        optional = plural(saving.planned, "the new node", "the new nodes")
+    return (
+        f"You can skip {optional} if a replica of {list_first_names(saving.workloads, 2)} may stay Pending until "
+        "repair; the other replicas keep serving."
+    )

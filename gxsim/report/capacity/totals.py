@@ -1,6 +1,6 @@
 """Show where capacity goes: the table ``totals`` in readable units, and what stands out in it."""
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -9,7 +9,7 @@ from gxsim.analysis.placement.devices import ACCELERATOR
 from gxsim.analysis.placement.grouping import DOWN_GROUP, NO_GROUP, PENDING_GROUP, Grouping, GroupKind
 from gxsim.analysis.placement.pool_table import PoolTotalsRow
 from gxsim.analysis.placement.resource_table import IDLE
-from gxsim.analysis.placement.totals import TOTALS, CapacityTotals, find_fullest_resource
+from gxsim.analysis.placement.totals import AMOUNT_UNITS, TOTALS, CapacityTotals, find_fullest_resource
 from gxsim.loader.nodes.prices import format_money
 from gxsim.model.base.notes import ABOUT_USAGE
 from gxsim.report.capacity.group_cells import (
@@ -30,14 +30,11 @@ from gxsim.report.common.cost import SPOT_ON_DEMAND
 from gxsim.report.text.formatting import counted, listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading
 from gxsim.report.text.name_lists import current_name_lists
-from gxsim.util.units import human_bytes, human_cpu
+from gxsim.util.units import human_cpu
 
 Row = Mapping[str, Any]
 TOTAL = "total"
-AMOUNTS: dict[str, tuple[str, Callable[[float], str]]] = {
-    "cpu": ("cpu_milli", human_cpu),
-    "memory": ("memory_bytes", human_bytes),
-}
+TITLES = {"cpu_milli": "CPU", "memory_bytes": "Memory"}
 COSTS = ("cost_per_month", "idle_cost_per_month")
 MAX_SCREEN_GROUPS = 8  # of pods; the others share a row
 MAX_NAMED_GROUPS = 3
@@ -131,7 +128,7 @@ def explain_totals(result: CapacityTotals) -> Foot:
 
 def list_groups(result: CapacityTotals) -> list[Row]:
     """Return the rows of ``totals`` without the idle rest, and without what is down or Pending."""
-    groups: list[Row] = [group for group in result.totals.rows() if group["group"] != IDLE and not _is_absent(group)]
+    groups: list[Row] = [group for group in result.totals.rows() if group["group"] != IDLE and not is_absent(group)]
     if result.grouping == Grouping() and not result.sort_by:  # The control plane comes last, however full it is.
         pools = [pool.pool for pool in result.totals_by_pool.records()]
         groups.sort(key=lambda group: pools.index(group["group"]))
@@ -150,7 +147,8 @@ def list_absent_groups(result: CapacityTotals, max_groups: int) -> list[Row]:
     return rows
 
 
-def _is_absent(group: Row) -> bool:
+def is_absent(group: Row) -> bool:
+    """Return True if *group* holds what is down or Pending."""
     return not {DOWN_GROUP, PENDING_GROUP}.isdisjoint((group["group"], group["subgroup"]))
 
 
@@ -208,7 +206,7 @@ def _pools_grid(result: CapacityTotals, entries: Sequence[Row]) -> Grid:
     lines = []
     for entry in entries:
         gpus = [name for name in _list_gpus(entry) if entry["group"] in pools and entry[f"allocatable_{name}"]]
-        lines += [(entry, resource) for resource in (*AMOUNTS, *gpus)]
+        lines += [(entry, resource) for resource in (*AMOUNT_UNITS, *gpus)]
     groups, counts, requested, after_failure, used = [], [], [], list[str | Cell](), list[str | Cell]()
     for entry, resource in lines:
         pool, is_first = pools.get(entry["group"]), resource == "cpu"
@@ -218,7 +216,7 @@ def _pools_grid(result: CapacityTotals, entries: Sequence[Row]) -> Grid:
         requested.append(_describe_requests(entry, resource, pool))
         n1_percents = {"cpu": pool.cpu_n1_percent, "memory": pool.memory_n1_percent} if pool else {}
         after_failure.append(_percent_cell(n1_percents[resource]) if resource in n1_percents else "")
-        used.append(_share_cell(entry, "usage", AMOUNTS[resource][0]) if resource in AMOUNTS else "")
+        used.append(_share_cell(entry, "usage", AMOUNT_UNITS[resource]) if resource in AMOUNT_UNITS else "")
     columns: list[GridColumn] = [("Nodes", counts), (Heading("Requested", keep_if_constant=True), requested)]
     columns.append(("Requested if a node fails", after_failure))
     columns += [("Used", used)] if _has_values(entries, "usage_cpu_milli") else []
@@ -228,9 +226,9 @@ def _pools_grid(result: CapacityTotals, entries: Sequence[Row]) -> Grid:
 
 def _describe_requests(entry: Row, resource: str, pool: PoolTotalsRow | None) -> str:
     """Say how much of a *resource* the pods of *entry* request, as in "79% of 70.6 CPU"."""
-    if resource not in AMOUNTS:
+    if resource not in AMOUNT_UNITS:
         return f"{entry[f'requests_{resource}']} of {entry[f'allocatable_{resource}']} {resource}"
-    amount, label = AMOUNTS[resource][0], resource_label(resource)
+    amount, label = AMOUNT_UNITS[resource], resource_label(resource)
     if pool is None:
         return f"{_format_share(amount, entry[f'requests_{amount}'], entry[f'allocatable_{amount}'])} {label}"
     if resource == "cpu":
@@ -251,10 +249,9 @@ def _list_node_columns(result: CapacityTotals, entries: Sequence[Row]) -> Iterat
     """Yield the capacity of groups of nodes, and the shares of it that are requested and used."""
     count = "pods" if result.grouping.kind is GroupKind.NODE else "nodes"
     yield count.capitalize(), [format_number(count, entry[count]) for entry in entries]
-    if count == "nodes" and any(map(_is_absent, entries)):
+    if count == "nodes" and any(map(is_absent, entries)):
         yield "Pods", [str(entry["pods"]) for entry in entries]
-    for resource, (amount, _) in AMOUNTS.items():
-        title = "CPU" if resource == "cpu" else "Memory"
+    for amount, title in TITLES.items():
         requested = [_format_share(amount, row[f"requests_{amount}"], row[f"allocatable_{amount}"]) for row in entries]
         yield f"{title} requested", requested
         if _has_values(entries, f"usage_{amount}"):
@@ -268,14 +265,13 @@ def _optional(title: str, min_terminal_width: int) -> Heading:
 def _list_pod_columns(result: CapacityTotals, entries: Sequence[Row], *, with_limits: bool) -> Iterator[GridColumn]:
     """Yield what groups of pods request and use."""
     yield "Pods", ["" if entry["group"] == IDLE else str(entry["pods"]) for entry in entries]
-    for resource, (amount, to_text) in AMOUNTS.items():
-        noun = "CPU" if resource == "cpu" else "Memory"
+    for amount, noun in TITLES.items():
         titles = {"requests": f"{noun} requested", "usage": f"{noun} used"}
         if with_limits:
             titles["limits"] = f"{noun} limits"
         for measure, title in titles.items():
             if _has_values(entries, name := f"{measure}_{amount}"):
-                yield title, [_format_amount(entry, name, to_text) for entry in entries]
+                yield title, ["" if entry["group"] == IDLE else format_number(name, entry[name]) for entry in entries]
             if measure == "requests" and result.node_groups:
                 yield f"Share of the {noun}", [_format_share_of_nodes(result, entry, amount) for entry in entries]
 
@@ -327,14 +323,6 @@ def _list_cost_columns(entries: Sequence[Row], *, is_of_nodes: bool) -> Iterator
 
 def _has_values(entries: Sequence[Row], name: str) -> bool:
     return any(entry[name] is not None for entry in entries)
-
-
-def _format_amount(entry: Row, name: str, to_text: Callable[[float], str]) -> str:
-    if entry["group"] == IDLE:
-        return ""
-    if entry[name] is None:
-        return "–"
-    return to_text(entry[name]) if entry[name] else "0"
 
 
 def _format_cost(entry: Row) -> str:

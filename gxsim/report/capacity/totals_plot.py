@@ -4,12 +4,12 @@ from collections.abc import Sequence
 
 from matplotlib.axes import Axes
 
-from gxsim.analysis.placement.grouping import DOWN_GROUP, PENDING_GROUP, GroupKind
+from gxsim.analysis.placement.grouping import GroupKind
 from gxsim.analysis.placement.totals import CapacityTotals
 from gxsim.analysis.placement.totals_change import SIDES
 from gxsim.loader.nodes.prices import format_money
 from gxsim.report.capacity.group_cells import name_groups
-from gxsim.report.capacity.totals import Row, list_absent_groups, list_groups, sum_rows
+from gxsim.report.capacity.totals import Row, is_absent, list_absent_groups, list_groups, sum_rows
 from gxsim.report.capacity.totals_change import TotalsChange, find_usable, format_change
 from gxsim.report.charts.bar_rows import FEW_ROWS, Bar, BarRow, Key, count_lines, draw_rows
 from gxsim.report.charts.canvas import Canvas
@@ -61,7 +61,7 @@ def _build_change_panels(change: TotalsChange, canvas: Canvas) -> dict[str, list
 
 
 def _choose_key(group: Row, usual: Key = REQUESTED) -> Key:
-    return usual if {DOWN_GROUP, PENDING_GROUP}.isdisjoint((group["group"], group["subgroup"])) else ABSENT
+    return ABSENT if is_absent(group) else usual
 
 
 def _build_panels(result: CapacityTotals, canvas: Canvas) -> dict[str, list[BarRow]]:

@@ -5,7 +5,7 @@ import pytest
 import gxsim
 from gxsim.analysis.capacity.spare_replicas import RedundancySaving, SpareReplicas
 from gxsim.analysis.fit.checker import find_shortage_after
-from gxsim.report.capacity.spare_replicas import describe_redundancy_saving
+from gxsim.report.capacity.problems import describe_redundancy_saving
 from tests.support import builders as b
 from tests.support.unequal import zonal_store
 

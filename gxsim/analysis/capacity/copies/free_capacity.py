@@ -212,11 +212,9 @@ class CapacityAfterFailures:
         held = find_attached_volumes(self._state, lost)
 
         def count_admitted(*, max_copies: int) -> Capacity | None:
-            return (
-                count_quota_capacity(rescheduled.state, increment, max_copies=max_copies)
-                if self._changes_quota_usage(rescheduled, moves)
-                else self._admitted_by_quota
-            )
+            if self._changes_quota_usage(rescheduled, moves):
+                return count_quota_capacity(rescheduled.state, increment, max_copies=max_copies)
+            return self._admitted_by_quota
 
         return [
             _fit_copies(
@@ -281,20 +279,16 @@ def run_filters(
     """
     admission = Admission(state)
     admission.quotas.clear()  # quotas depend on usage and are checked separately
+    all_rejected = np.zeros(len(state.nodes), np.int64)
     if denial := admission.template_denial(state, template):
-        return FilterResult(
-            codes=np.zeros(len(state.nodes), np.int64),
-            reasons=((Violation(Constraint.OTHER, (_name_limit(denial),)),),),
-            is_static=True,
-        )
+        violation = Violation(Constraint.OTHER, (_name_limit(denial),))
+        return FilterResult(codes=all_rejected, reasons=((violation,),), is_static=True)
     trial = trial_state(state)
     filters = tuple(name for name in enabled_filters(profile) if name != RESOURCES_FIT)
     pod = trial.create("one-more", template)
     diagnosis = Framework(trial, replace(profile, filters=filters, preemption=False)).explain(pod).diagnosis
     if diagnosis.pod is not None:
-        return FilterResult(
-            codes=np.zeros(len(state.nodes), np.int64), reasons=(diagnosis.pod.violations,), is_static=False
-        )
+        return FilterResult(codes=all_rejected, reasons=(diagnosis.pod.violations,), is_static=False)
     codes = np.where(diagnosis.codes > 0, diagnosis.codes - 1, -1)
     reasons = tuple(refusal.violations for refusal in diagnosis.rejections)
     if (is_full := _find_full_disks(state, [template] if has_small_disks(state) else []) & (codes < 0)).any():
@@ -346,25 +340,15 @@ def _count_by_node(
     by_node = np.where(is_available & (filtered.codes < 0), fewest, 0)
     short = (1 << np.arange(len(requested))) @ (copies == fewest)  # one bit for each resource that runs out first
     patterns, names = sorted(set(short.tolist())), [state.resources[resource] for resource in requested.tolist()]
-    codes, shortages = (
-        np.array(patterns).searchsorted(short),
-        [_build_shortage_violations(unknown, names, bits) for bits in patterns],
-    )
+    codes, shortages = np.array(patterns).searchsorted(short), []
+    for bits in patterns:
+        lacking = [name for bit, name in enumerate(names) if bits >> bit & 1]
+        shortages.append(tuple(map(Violation.insufficient, [*unknown, *lacking])))
     return Capacity(
         fits=int(by_node.sum()),
         by_node=by_node,
         codes=np.where(is_available, np.where(filtered.codes >= 0, filtered.codes, codes + len(filtered.reasons)), -1),
         reasons=(*filtered.reasons, *shortages),
-    )
-
-
-def _build_shortage_violations(unknown: Sequence[str], requested: Sequence[str], bits: int) -> Violations:
-    """Build the violations of a node that has none of the *unknown* resources and too little of some *requested* ones.
-
-    Bit i of *bits* is set if ``requested[i]`` is insufficient.
-    """
-    return tuple(
-        map(Violation.insufficient, [*unknown, *[name for bit, name in enumerate(requested) if bits >> bit & 1]])
     )
 
 
@@ -484,11 +468,8 @@ def _count_copies(
     )
     copies = np.minimum(copies, per_node).astype(np.int64)
     fits, zeros = int(copies.sum()), np.zeros(len(trial.nodes), np.int64)
-    quota = (
-        count_admitted(max_copies=min(search.max_copies, fits + 1))
-        if search.quotas and recount.measure.is_enforced
-        else None
-    )
+    has_quotas = search.quotas and recount.measure.is_enforced
+    quota = count_admitted(max_copies=min(search.max_copies, fits + 1)) if has_quotas else None
     bound = quota or Capacity(fits=search.max_copies, by_node=zeros, codes=zeros - 1, limited=True)
     if bound.fits <= np.minimum(copies, attachable).sum():
         return bound

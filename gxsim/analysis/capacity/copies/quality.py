@@ -1,7 +1,7 @@
 """Deterministic metrics for the quality of a placement."""
 
 from collections import Counter
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass
 
 import numpy as np
@@ -57,7 +57,7 @@ def measure_quality(
         "fragmentation_percent": fragmentation_percent(state),
         "memory_fragmentation_percent": fragmentation_percent(state, MEMORY),
         "gpu_fragmentation_percent": gpu_fragmentation_percent(state),
-        "spread_violations": sum(skew > max_skew for _, skew, max_skew in skews(state)),
+        "spread_violations": sum(skew > constraint.max_skew for _, constraint, skew in measure_skews(state)),
         "replicas_together": _count_colocated_replicas(state),
         "on_one_node": _count_single_node_workloads(state),
         "guarded": sum(
@@ -121,12 +121,6 @@ def _stranded_percent(state: ClusterState, pods: NDArray[np.intp], resource: int
         fits = ((free >= request) | (request == 0)).all(axis=1)
         stranded += count * float(np.maximum(free[~fits, resource], 0).sum())
     return 100.0 * stranded / (len(pods) * total)
-
-
-def skews(state: ClusterState) -> Iterator[tuple[PodTemplate, int, int]]:
-    """Yield (pod template, current skew, maxSkew) for each topology spread constraint of a template that has pods."""
-    for pod, constraint, skew in measure_skews(state):
-        yield state.template_of(pod), skew, constraint.max_skew
 
 
 def _count_colocated_replicas(state: ClusterState) -> int:

@@ -1,7 +1,7 @@
 """Find how much more load a cluster carries, and what limits it.
 
 Start with ``load_headroom``. ``load_limits`` searches the placements of ``load_placement`` for the largest factor that
-the ``LoadMeter`` allows, and ``confirmation`` checks that factor with simulated failures.
+the ``LoadMeter`` allows, and simulated failures then confirm that factor.
 
 This package decides:
 

@@ -2,12 +2,14 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from typing import NamedTuple
 
 import numpy as np
 
 from gxsim.analysis.base.fix_table import tabulate_fixes
 from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
+from gxsim.analysis.fit.displaced_pods import NodeDisruption, rescheduling_blocker
 from gxsim.analysis.fit.outcomes import pending_reason
 from gxsim.analysis.gaps.gaps import workload_refs
 from gxsim.analysis.inputs.case import Input, resolve_case
@@ -19,22 +21,30 @@ from gxsim.analysis.placement.local_images import notes_on_images
 from gxsim.analysis.placement.place import Placed, place
 from gxsim.analysis.remediation.causes import Unschedulable
 from gxsim.analysis.remediation.proposal import Proposal
+from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.unblock import Unblocker, WorkloadUnblocker
-from gxsim.analysis.remediation.unready_pods import propose_for_unready
+from gxsim.analysis.remediation.unready_pods import (
+    propose_for_broken_components,
+    propose_for_unready,
+    propose_reading_events,
+)
 from gxsim.analysis.state.unready_pods import explain_unready, find_reported_pod
 from gxsim.commands.capacity.explain.explain_failure import ExplainedFailure, explain_failure, is_podless_object
 from gxsim.commands.capacity.explain.fixes import advise_on_pod
-from gxsim.commands.capacity.explain.stranded_pods import explain_stranded
 from gxsim.kube.node_pools.scale_up import can_trigger_scale_up, plan_scale_up
 from gxsim.kube.scheduler import Framework
-from gxsim.kube.state import PENDING, READY, ClusterState, pod_workload_kind
+from gxsim.kube.state import PENDING, READY, ClusterState, pod_workload_key, pod_workload_kind
 from gxsim.kube.state.node_pools import Launch, PoolActivity
+from gxsim.kube.state.records import CONTROLLERS, SCHEDULER
+from gxsim.loader.case import Case
 from gxsim.loader.scenario.targets import find_node, find_pods, map_replica_sets
 from gxsim.model.base.notes import Action
+from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.pod import BACK_OFF
 from gxsim.simulation.bootstrap.snapshot import has_no_status, is_crash_looping
-from gxsim.simulation.reasons import Reason
+from gxsim.simulation.reasons import Reason, ReasonCode
+from gxsim.simulation.reasons.broken_components import explain_stopped_component
 from gxsim.simulation.results.node_pools import NEW_NODES, NewNodeRow, PoolRefusalRow, new_node_rows, refusal_table
 
 NOT_READY = "NotReady"  # the status gives no reason
@@ -51,6 +61,7 @@ EXPLAIN = TableSchema(
     ),
     given_by=("gxsim explain",),
 )
+NODE_NOT_READY, TERMINATING, NOT_SCHEDULED = "NodeNotReady", "Terminating", "NotScheduled"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -141,7 +152,7 @@ def explain(
     named_pods = list(find_pods(state, name, with_terminating=True))
     unready = _find_unready_reasons(state, named_pods)
     pod = min(named_pods, key=lambda pod: _rank_pod(state, pod, is_unready=pod in unready))
-    stranded = explain_stranded(placed.state, placed.case, pod)
+    stranded = _explain_stranded(placed.state, placed.case, pod)
     key, node_before = state.pod_key(pod), int(state.pod_node[pod])
     template = state.template_of(pod)
     owner, ordinal = int(state.pod_owner[pod]), int(state.pod_ordinal[pod])
@@ -246,3 +257,41 @@ def _build_explain_table(state: ClusterState, framework: Framework, pod: int, on
         )
     about = f"The scheduler's filter result and weighted scores of each node for {state.pod_key(pod)}"
     return replace(EXPLAIN.for_each("PLUGIN", plugins), about=about).table(rows)
+
+
+class StrandedPod(NamedTuple):
+    """The ``status`` of a pod, its ``cause``, and the ``repair``."""
+
+    status: str
+    cause: Reason
+    repair: Proposal | None
+
+
+def _explain_stranded(state: ClusterState, case: Case, pod: int) -> StrandedPod | None:
+    """Explain why *pod* cannot serve if its node or the scheduler is down, or its deletion hangs."""
+    node = int(state.pod_node[pod])
+    if node == PENDING and not state.pod_terminating[pod]:
+        stopped = explain_stopped_component(state, [SCHEDULER])
+        return StrandedPod(NOT_SCHEDULED, stopped, propose_for_broken_components(state, case)) if stopped else None
+    if node != PENDING and state.node_ready[node] != READY:
+        return _explain_failed_node(state, case, pod, node)
+    if state.pod_terminating[pod]:
+        reading = propose_reading_events(state.cluster.pods[pod], pod_workload_key(state, pod))
+        return StrandedPod(TERMINATING, Reason(ReasonCode.DELETION_HELD), reading)
+    return None
+
+
+def _explain_failed_node(state: ClusterState, case: Case, pod: int, node: int) -> StrandedPod:
+    name, workload = state.nodes[node].name, pod_workload_key(state, pod)
+    status = TERMINATING if state.pod_terminating[pod] else NODE_NOT_READY
+    cause = Reason(ReasonCode.NODE_IS_NOT_READY, name)
+    repair = Proposal.from_text(f"Repair node {name}", ObjectRef("Node", "", name))
+    if stopped := explain_stopped_component(state, [CONTROLLERS, SCHEDULER]):
+        return StrandedPod(status, cause.also(stopped), propose_for_broken_components(state, case))
+    blocker = rescheduling_blocker(state, pod, [node], NodeDisruption.FAILURE)
+    if blocker is None:
+        return StrandedPod(status, cause.also(Reason(ReasonCode.REPLACED_ON_EVICTION)), repair)
+    if blocker.code is ReasonCode.STUCK_TERMINATING:
+        releasing = Proposal(Remedy.OUT_OF_SERVICE, workload, {"nodes": name})
+        return StrandedPod(status, cause.also(Reason(ReasonCode.REPLACEMENT_WAITS_FOR_NODE)), releasing)
+    return StrandedPod(status, cause.also(blocker.wrap(ReasonCode.CANNOT_MOVE_BECAUSE)), repair)

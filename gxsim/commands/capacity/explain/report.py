@@ -6,10 +6,16 @@ from dataclasses import replace
 from typing import Any
 
 from gxsim.analysis.base.fix_table import list_finding_fixes, list_fixes, select_fixes
-from gxsim.commands.capacity.explain.explain import EXPLAIN, NOT_READY, Explained
+from gxsim.commands.capacity.explain.explain import (
+    EXPLAIN,
+    NODE_NOT_READY,
+    NOT_READY,
+    NOT_SCHEDULED,
+    TERMINATING,
+    Explained,
+)
 from gxsim.commands.capacity.explain.explain_failure import CauseChainRow, ExplainedFailure
 from gxsim.commands.capacity.explain.fixes import NO_NODE, NOT_SERVING
-from gxsim.commands.capacity.explain.stranded_pods import NODE_NOT_READY, NOT_SCHEDULED, TERMINATING
 from gxsim.model.base.notes import ABOUT_OUTAGES
 from gxsim.model.k8s.node_names import shorten_node_names
 from gxsim.report.capacity.names import join_names, join_nodes

@@ -31,15 +31,19 @@ class HeadroomRow(Row, frozen=True):
     binds: Annotated[Reason | str, "Constraint that rejects the next copy", "Limited by"]
     quota: Annotated[str, "ResourceQuota that has too little left for the next copy; empty: none"]
     quota_resources: Annotated[str, "Resources of which that quota has too little left"]
-    losses_asked: Annotated[int, "Node failures that were checked"]
-    losses: Annotated[int, "Possible node failures"]
-    losses_of_control_plane: Annotated[int, "Checked failures that take down the control plane"]
-    other_fits: Annotated[int | None, "Copies that fit after the worst other failure; empty: there is none, or unknown"]
-    other_worst_loss: Annotated[str, "Nodes of that failure; any: all are equal"]
-    other_binds: Annotated[Reason | str, "Constraint that rejects the next copy after that failure"]
-    losses_of_webhooks: Annotated[int, "Other checked failures after which a webhook rejects the copies"]
-    losses_bounded: Annotated[int, "Further node failures that are covered by a bound instead of a simulation"]
-    bound_fits: Annotated[int | None, "Copies that certainly fit after each of those failures; empty: there is none"]
+    losses_asked: Annotated[int, "Node failures that were checked"] = 1
+    losses: Annotated[int, "Possible node failures"] = 1
+    losses_of_control_plane: Annotated[int, "Checked failures that take down the control plane"] = 0
+    other_fits: Annotated[
+        int | None, "Copies that fit after the worst other failure; empty: there is none, or unknown"
+    ] = None
+    other_worst_loss: Annotated[str, "Nodes of that failure; any: all are equal"] = ""
+    other_binds: Annotated[Reason | str, "Constraint that rejects the next copy after that failure"] = ""
+    losses_of_webhooks: Annotated[int, "Other checked failures after which a webhook rejects the copies"] = 0
+    losses_bounded: Annotated[int, "Further node failures that are covered by a bound instead of a simulation"] = 0
+    bound_fits: Annotated[
+        int | None, "Copies that certainly fit after each of those failures; empty: there is none"
+    ] = None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

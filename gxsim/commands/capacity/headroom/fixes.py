@@ -88,7 +88,7 @@ def _try_fixes(result: Headroom, question: HeadroomQuestion) -> list[Fix]:
         of_pods = list_pending_findings(
             proposal, result.pending_pods, state, is_for_now=is_for_now, may_grow=result.may_grow
         )
-    others, budget = list(_list_findings(result, question)), choose_budget(state)
+    others, budget = list(list_findings(result, question)), choose_budget(state)
     trial = Question(question.case, _read_reply(result), lambda changed: _ask_again(result, question, changed))
     is_independent = adds_only_nodes(of_pods) and not (result.lacks_capacity or question.buys)
     if is_independent and len(state.pod_names) > MAX_QUICK_PODS:  # This spares the rollout of all fixes together.
@@ -130,7 +130,7 @@ def _ask_again(result: Headroom, question: HeadroomQuestion, changed: ChangedClu
     return TrialReply(tables_by_name(*tables))
 
 
-def _list_findings(result: Headroom, question: HeadroomQuestion) -> Iterator[TrialFinding]:
+def list_findings(result: Headroom, question: HeadroomQuestion) -> Iterator[TrialFinding]:
     """Yield what a change of the cluster may end besides Pending pods, worst first."""
     state, fits = question.placed.state, result.main_fits
     if proposal := fits.control_plane_fix:

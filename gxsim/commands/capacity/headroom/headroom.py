@@ -24,9 +24,11 @@ from gxsim.analysis.capacity.copies.free_capacity import (
     plain_pod_template,
 )
 from gxsim.analysis.capacity.copies.requested_increment import (
+    add_missing_storage_classes,
     build_pod_increment,
     build_replica_increment,
     build_tenant_increment,
+    extract_tenant,
     load_increment_objects,
     median_pod,
     with_device_objects,
@@ -84,7 +86,6 @@ from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.unblock import Unblocker
 from gxsim.analysis.runs.work_budget import skipped_failure_notes
 from gxsim.analysis.utilisation.meter import has_load, has_requests
-from gxsim.commands.capacity.headroom.failure_bounds import cover_node_failures
 from gxsim.commands.capacity.headroom.fits import HeadroomRow
 from gxsim.commands.capacity.headroom.pool_limits import count_at_pool_limits
 from gxsim.commands.capacity.headroom.quotas import find_tight_quotas
@@ -107,13 +108,13 @@ from gxsim.commands.capacity.headroom.shapes import (
 from gxsim.commands.capacity.headroom.situations import (
     Situation,
     WorstCase,
+    cover_node_failures,
     evaluate_failures,
     evaluate_situations,
     evaluate_with_p95_requests,
     evaluate_with_preemption,
     record_worst_case,
 )
-from gxsim.commands.capacity.headroom.tenant import add_missing_storage_classes, extract_tenant
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.controllers.admission.admission import Admission, AdmissionError
 from gxsim.kube.demand.supply import build_cpu_model
@@ -610,9 +611,6 @@ def _nouns(increment: Increment) -> tuple[str, str]:
 def _warn_if_quota_check_slow(state: ClusterState, increment: Increment, search: SearchOptions) -> None:
     """Warn if so many plain pods fit that checking a large quota for each will be slow."""
     fits = count_capacity(state, increment, REQUESTS, replace(search, quotas=False)).fits
-    if (
-        fits * ADMITTED_POD_S >= LONG_S
-        and (by_quota := count_quota_capacity(state, increment)) is not None
-        and by_quota.limited
-    ):
+    by_quota = count_quota_capacity(state, increment) if fits * ADMITTED_POD_S >= LONG_S else None
+    if by_quota and by_quota.limited:
         warn_of_cost(f"checking quotas for up to {fits:,} copies", fits * ADMITTED_POD_S)

@@ -243,11 +243,6 @@ class Headroom(CommandResult):
     capacity: CapacityTotals | None = field(default=None, repr=False, compare=False)
 
     @property
-    def waiting_pods(self) -> int:
-        """The number of pods that are Pending today, although a new node would take them."""
-        return len(self.waiting.pods) if self.waiting else 0
-
-    @property
     def totals(self) -> Table:
         return self.capacity.totals if self.capacity else TOTALS.table(())
 
@@ -284,7 +279,7 @@ class Headroom(CommandResult):
     @property
     def has_waiting_pods(self) -> bool:
         """True if pods are Pending for lack of a node, and no autoscaler may add one."""
-        return bool(self.waiting_pods) and not self.may_grow
+        return bool(self.waiting) and not self.may_grow
 
     @property
     def harm_of_headroom(self) -> Verdict:
@@ -343,7 +338,7 @@ class Headroom(CommandResult):
     @property
     def needs_nodes(self) -> bool:
         """True if today's pods do not fit now or after a node failure, or miss a reserve."""
-        return bool(self.waiting_pods or self.by_requests.pending or self.reserves.missed)
+        return bool(self.waiting or self.by_requests.pending or self.reserves.missed)
 
     @property
     def is_about_load(self) -> bool:
@@ -470,15 +465,6 @@ def _fits_row(state: ClusterState, measure: str, situation: str, outcome: WorstC
         binds=worst.capacity.limited_by,
         quota=quota,
         quota_resources=", ".join(denial.resources) if denial and quota else "",
-        losses_asked=1,
-        losses=1,
-        losses_of_control_plane=0,
-        other_fits=None,
-        other_worst_loss="",
-        other_binds="",
-        losses_of_webhooks=0,
-        losses_bounded=0,
-        bound_fits=None,
     )
     return structs.replace(row, fits=None, worst_loss="", binds="") if worst.is_unknown else row
 

@@ -100,19 +100,17 @@ def shape_table(
     ``more`` is the gain over the current capacity *now*, after the new node has taken its DaemonSet pods and any
     Pending pods. The table is empty if the current capacity already exceeds ``MAX_COPIES``.
     """
-    if (
-        now.limited
-        and (
-            now := count_capacity(state, increment, REQUESTS, replace(search, max_copies=MAX_COPIES, by_node=False))
-        ).limited
-    ):
+    search = replace(search, max_copies=MAX_COPIES, by_node=False)
+    if now.limited:
+        now = count_capacity(state, increment, REQUESTS, search)
+    if now.limited:
         return SHAPES.build(())
     candidates = [*_build_smallest_node(state, increment), *_clone_common_nodes(state), *offers]
     rows = []
     for like, node in dict(candidates).items():
         larger = with_node(state, node, search.profile, like)
         place(larger, profile=search.profile)
-        fits = count_capacity(larger, increment, REQUESTS, replace(search, max_copies=MAX_COPIES, by_node=False)).fits
+        fits = count_capacity(larger, increment, REQUESTS, search).fits
         amounts, cost = larger.allocatable[-1], summarise_cost([node])
         more = max(0, fits - now.fits)
         should_search = isinstance(increment, Tenant) or like in dict(offers)
@@ -155,7 +153,7 @@ def _count_nodes_for_one_copy(
         clone = replace(node, name=name, labels=labels_for_clone(node.labels, node.name, name))
         larger = with_node(larger, clone, search.profile, like)
         place(larger, profile=search.profile)
-        capacity = count_capacity(larger, increment, REQUESTS, replace(search, max_copies=now.fits + 1, by_node=False))
+        capacity = count_capacity(larger, increment, REQUESTS, replace(search, max_copies=now.fits + 1))
         if capacity.fits > now.fits:
             return count, None
     return None, capacity

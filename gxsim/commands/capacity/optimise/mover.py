@@ -136,14 +136,11 @@ class Mover:
 
     def place_pending(self) -> None:
         """Schedule the Pending pods that fit now, in queue order."""
-        pods, failed_groups = (
-            {self.rows[pod]: pod for pod in np.flatnonzero(self.places == PENDING).tolist()},
-            set[int](),
-        )
+        pods = {self.rows[pod]: pod for pod in np.flatnonzero(self.places == PENDING).tolist()}
+        failed_groups = set[int]()
         for pod in (pods[row] for row in sorted_queue(self.state, pods)) if pods else ():
-            if (group := self.layout.group[pod]) not in failed_groups and not self.move(
-                pod, self.scheduler_choice(pod)
-            ):
+            group = self.layout.group[pod]
+            if group not in failed_groups and not self.move(pod, self.scheduler_choice(pod)):
                 failed_groups.add(group)
 
 
@@ -204,10 +201,8 @@ def is_reachable(layout: PodLayout, places: Ints) -> bool:
     for pod in remaining:
         mover.evict(pod)
     while remaining:
-        attempted, remaining = (
-            remaining,
-            [pod for pod in remaining if not mover.move(pod, choose_node(int(places[pod])))],
-        )
+        attempted = remaining
+        remaining = [pod for pod in attempted if not mover.move(pod, choose_node(int(places[pod])))]
         if len(remaining) == len(attempted):
             return False
     return True

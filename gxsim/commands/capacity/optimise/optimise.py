@@ -1,15 +1,16 @@
 """Compare a placement with the optimal one, and plan the evictions that improve it."""
 
+import math
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import product
 from math import inf
-from typing import Annotated
+from typing import Annotated, NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.base.fix_table import tabulate_fixes
+from gxsim.analysis.base.fix_table import Fix, Label, tabulate_fixes
 from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.fit.packing.groups import Ints
@@ -18,18 +19,17 @@ from gxsim.analysis.gaps.gaps import workload_refs
 from gxsim.analysis.inputs.case import Input, Scheduler
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.inputs.input_summary import InputSummary
+from gxsim.analysis.outage.observed_run import ObservedRun
+from gxsim.analysis.outage.outages import RunSubjects
 from gxsim.analysis.placement.cost import Currency, MonthlyCost
 from gxsim.analysis.placement.movable import MovablePods, find_movable_pods
 from gxsim.analysis.placement.place import Placed, place
 from gxsim.analysis.runs.failures import BEGIN_S
-from gxsim.analysis.runs.runner import SimulationStart
+from gxsim.analysis.runs.runner import SimulationStart, create_simulation
 from gxsim.commands.capacity.optimise.affinity_patches import AffinityPatches, build_affinity_patches
-from gxsim.commands.capacity.optimise.failure_capacity import FailureCapacity, WorstFailure
-from gxsim.commands.capacity.optimise.fixes import advise_on_moves
 from gxsim.commands.capacity.optimise.mover import MovePlan
 from gxsim.commands.capacity.optimise.optimum import Optimum
-from gxsim.commands.capacity.optimise.safe_optimum import find_safe_optimum
-from gxsim.commands.capacity.optimise.simulate_moves import DisruptionRow, MoveSimulation, simulate_plan
+from gxsim.commands.capacity.optimise.safe_optimum import FailureCapacity, WorstFailure, find_safe_optimum
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.node_pools.group_scale_down import has_local_volume
 from gxsim.kube.state import CPU, MEMORY, PENDING, ClusterState, pod_workload_key
@@ -39,13 +39,23 @@ from gxsim.loader.nodes.prices import checked_price, monthly_cost
 from gxsim.model.base.notes import ASSUMED, Action, Note
 from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.k8s.node import HOSTNAME
+from gxsim.simulation.dependencies.endpoints import series_since
+from gxsim.simulation.dependencies.graph import SERVICE
+from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.single_points import SinglePoints
+from gxsim.simulation.eviction_plan import EvictionPlan, MoveOutcome, PlannedMove
 from gxsim.simulation.reasons.reason import Reason
 from gxsim.util.gc_tuning import collector_paused
+from gxsim.util.progress import SIMULATE, step
+from gxsim.util.rng import Streams
 from gxsim.util.units import listed
 
 MAX_PLANS = 4  # simulated; each pins the workloads whose move failed in an earlier one
 GIVEN_BY = ("gxsim optimise",)
+GOALS_BY_URGENCY = (PENDING_PODS, NODES, LOAD)
+MAX_NAMED_NODES = 8
+MAX_MOVES_TIMES_NODES = 10_000  # each move cordons every node; this keeps a run to a few seconds
+MIN_SIMULATED_MOVES = 10
 
 
 class GoalRow(Row, frozen=True):
@@ -171,7 +181,11 @@ class Optimised(CommandResult):
         if self.withholds_moves or not len(self.planned_moves):
             return tabulate_fixes(needs)
         emptied = [node.node for node in self.node_loads.records() if node.is_emptied and self.goal == NODES]
-        return tabulate_fixes([*advise_on_moves(emptied, are_steered=self.are_steered), *needs])
+        sentences = [f"Cordon {listed(emptied, MAX_NAMED_NODES)}."] if emptied else []
+        sentences.append("Evict the pods in this order, each once the previous one is replaced and gone.")
+        if self.are_steered:
+            sentences.append("During each move, cordon all nodes except its target.")
+        return tabulate_fixes([Fix(Label.TO_DO, " ".join(sentences), ("moves",)), *needs])
 
     @property
     def harm(self) -> Verdict:
@@ -249,7 +263,7 @@ def optimise(
         # another order might move the pinned pods
         bounds = bounds or {name: result.bound for name, result in optima.items()}
         optima = {name: result._replace(bound=min(result.bound, bounds[name])) for name, result in optima.items()}
-        chosen = goal or _choose_goal(optima)
+        chosen = goal or next((name for name in GOALS_BY_URGENCY if optima[name].plan.moves), NODES)
         pods, plan = safe[chosen].pods, optima[chosen].plan
         run = simulate_plan(start, plan, pods.rows) if plan.moves else MoveSimulation()
         if run.failure and not plan.is_steered:  # the scheduler still counts Terminating pods
@@ -291,11 +305,6 @@ def _find_best_patches(placed: Placed, pods: MovablePods, result: Optimum) -> Af
     return best if best.figure is not None and best.figure < result.now else best._replace(patches=[])
 
 
-def _choose_goal(optima: Mapping[str, Optimum]) -> str:
-    """Return the first goal, in order of urgency, that moves can improve. Default to the goal ``nodes``."""
-    return next((goal for goal in (PENDING_PODS, NODES, LOAD) if optima[goal].plan.moves), NODES)
-
-
 def _confirm_plan(layout: PodLayout, goal: str, plan: MovePlan, run: MoveSimulation) -> MovePlan:
     """Correct *plan* by its simulation *run*: drop a failed move and all later ones, or use the actual Pending count.
 
@@ -316,6 +325,7 @@ def _build_result(
 ) -> Optimised:
     """Build the result from the *optima* of all goals and the simulated moves for *goal*."""
     state, layout, plan = placed.state, pods.layout, optima[goal].plan
+    before, after = pods.nodes_at(state, layout.places), pods.nodes_at(state, plan.places)
     staying = sorted((state.pod_key(pod), int(state.pod_node[pod]), why) for pod, why in pods.staying.items())
     rules = (rule for group in layout.problem.groups for rule in group.template.topology_spread_constraints)
     return Optimised(
@@ -331,15 +341,8 @@ def _build_result(
         are_steered=plan.is_steered,
         took_s=run.took_s,
         failure=run.failure,
-        together=tuple(
-            sorted(
-                _find_colocated_workloads(state, pods.nodes_at(state, plan.places))
-                - _find_colocated_workloads(state, pods.nodes_at(state, layout.places))
-            )
-        ),
-        overuse=find_worst_overuse(state, placed.case.model.usage, pods.nodes_at(state, plan.places))
-        if plan.moves
-        else None,
+        together=tuple(sorted(_find_colocated_workloads(state, after) - _find_colocated_workloads(state, before))),
+        overuse=find_worst_overuse(state, placed.case.model.usage, after) if plan.moves else None,
         has_affinity=any(template.pod_affinity.required for template in state.templates),
         has_spread_over_nodes=any(
             (rule.when_unsatisfiable, rule.topology_key) == ("DoNotSchedule", HOSTNAME)
@@ -436,3 +439,68 @@ def _find_colocated_workloads(state: ClusterState, nodes: Ints) -> set[str]:
     for pod in np.flatnonzero(state.pod_active & (nodes != PENDING)).tolist():
         nodes_by_workload[pod_workload_key(state, pod)].append(int(nodes[pod]))
     return {name for name, hosts in nodes_by_workload.items() if len(hosts) > 1 and len(set(hosts)) == 1}
+
+
+class DisruptionRow(Row, frozen=True):
+    """What has fewer ready pods during the simulated moves."""
+
+    kind: Annotated[str, "Service, workload for one without a Service, or majority of a consensus group", "Kind"]
+    name: Annotated[str, "Namespace and name", "Name"]
+    ready: Annotated[int, "Ready pods before the moves; 1 for a majority", "Ready"]
+    fewest_ready: Annotated[int, "The fewest during them", "Fewest"]
+    without_s: Annotated[float, "Time without a ready pod; inf: permanent", "Downtime"]
+
+
+DISRUPTED = TableSchema.of(DisruptionRow, "disrupted", given_by=GIVEN_BY)
+
+
+class MoveSimulation(NamedTuple):
+    """The simulated moves (``turns``), their total duration, and the pods still ``pending``.
+
+    The last move may have failed.
+    """
+
+    turns: Sequence[MoveOutcome] = ()
+    took_s: float = 0.0
+    pending: int = 0
+    disrupted: Table[DisruptionRow] = DISRUPTED.build(())
+
+    @property
+    def failure(self) -> str:
+        """The reason why the last move failed, or an empty string."""
+        return self.turns[-1].failure if self.turns else ""
+
+
+def simulate_plan(start: SimulationStart, plan: MovePlan, rows: Sequence[int]) -> MoveSimulation:
+    """Simulate *plan* from *start*, or only its first moves if it is long.
+
+    *rows* maps the layout's pods to pod indices.
+    """
+    state, max_moves = start.state.copy(), max(MIN_SIMULATED_MOVES, MAX_MOVES_TIMES_NODES // len(start.state.nodes))
+    orders = [PlannedMove(rows[move.pod], move.target) for move in plan.moves[:max_moves]]
+    run = create_simulation(start, state, Streams(start.seed), (), follows_load=False)
+    operator = EvictionPlan(run=run, orders=orders, closed=plan.cordoned, steers=plan.is_steered)
+    operator.begin(BEGIN_S)
+    with step(SIMULATE, "moves", lambda: len(operator.outcomes) / len(orders)):
+        timeline = run.run(math.inf, is_over=lambda _: operator.over_s is not None)
+    assert operator.over_s is not None
+    disrupted = _build_disrupted_table(RunSubjects(ObservedRun(start, Health(timeline, start.case.model), BEGIN_S)))
+    pending = sum(not state.template_of(pod).scheduling_gates for pod in state.pending_pods())
+    return MoveSimulation(operator.outcomes, operator.over_s - BEGIN_S, pending, disrupted)
+
+
+def _build_disrupted_table(outages: RunSubjects) -> Table[DisruptionRow]:
+    """Build the table of everything that had fewer ready pods during the moves, longest downtime first."""
+    rows = []
+    for subject, full_series in outages.series.items():
+        series, without_s = series_since(full_series, BEGIN_S), outages.downtime_s.get(subject, 0.0)
+        if series.answering.min() < series.answering_at_start:
+            row = DisruptionRow(
+                kind="Service" if subject.kind == SERVICE else subject.kind,
+                name=subject.name,
+                ready=series.answering_at_start,
+                fewest_ready=int(series.answering.min()),
+                without_s=without_s,
+            )
+            rows.append((-without_s, subject, row))
+    return DISRUPTED.build(row for _, _, row in sorted(rows, key=lambda entry: entry[:2]))

@@ -1,17 +1,31 @@
-"""Find the best placement for one goal, a lower bound, and the shortest plan of moves towards it."""
+"""Find the best placement for one goal, a lower bound, and the shortest plan of moves towards it.
 
+A greedy search improves a placement of any size, and ``packing.exact_placement`` solves small ones.
+"""
+
+from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
 import numpy as np
 
 from gxsim.analysis.capacity.sizing.fewest_nodes import ConsolidationSearch
+from gxsim.analysis.capacity.sizing.repacking import unbind_movable_pods
+from gxsim.analysis.fit.displaced_pods import belongs_to_node
 from gxsim.analysis.fit.packing.exact_placement import ExactPlacementSolver
-from gxsim.analysis.fit.packing.groups import Ints
-from gxsim.analysis.fit.packing.layout import LOAD, NODES, PENDING_PODS, PodLayout
+from gxsim.analysis.fit.packing.groups import Floats, Ints, build_packing_problem
+from gxsim.analysis.fit.packing.layout import LOAD, NODES, PENDING_PODS, ROUNDING, PodLayout
 from gxsim.analysis.fit.sampling import FailureTolerance
-from gxsim.commands.capacity.optimise.move_search import MoveSearch
-from gxsim.commands.capacity.optimise.mover import MovePlan, is_reachable, plan_moves
+from gxsim.analysis.placement.movable import find_removable_nodes
+from gxsim.analysis.placement.place import Placed
+from gxsim.commands.capacity.optimise.mover import Mask, MovePlan, Mover, is_reachable, plan_moves
+from gxsim.kube.scheduler.nodes import NodeTable
+from gxsim.kube.scheduler.plugins.pod_topology_spread import PodTopologySpread
+from gxsim.kube.state import CPU, MEMORY, PENDING
 from gxsim.util.progress import SIMULATE, step
+
+# These limits keep the work proportional to the number of pods.
+MAX_CONSECUTIVE_FAILURES = 16  # of nodes to empty or groups of Pending pods to place
+MAX_CANDIDATES = 6  # nodes on which to free capacity for a pod, and pods to move off the fullest node
 
 
 class Optimum(NamedTuple):
@@ -79,10 +93,10 @@ def _initial_bound(layout: PodLayout, goal: str) -> tuple[int, int, Consolidatio
 
     The search for the fewest nodes is None for other goals, or if no movable pod has a node.
     """
-    now, consolidation = (
-        layout.metric(goal, layout.places),
-        _build_consolidation_search(layout) if goal == NODES else None,
-    )
+    now, consolidation = layout.metric(goal, layout.places), None
+    if goal == NODES and layout.relaxed.groups:
+        candidates, costs = np.flatnonzero(layout.removable).tolist(), np.ones(len(layout.removable))
+        consolidation = ConsolidationSearch(layout.relaxed, candidates, costs, FailureTolerance(), cordons=True)
     bound = _simple_bound(layout, goal, consolidation)
     return now, bound if bound <= now else 0, consolidation
 
@@ -90,16 +104,6 @@ def _initial_bound(layout: PodLayout, goal: str) -> tuple[int, int, Consolidatio
 def _rank(plan: MovePlan) -> tuple[int, int]:
     """Return a sort key for plans: the lowest metric first, then the fewest moves."""
     return plan.metric, len(plan.moves)
-
-
-def _build_consolidation_search(layout: PodLayout) -> ConsolidationSearch | None:
-    """Set up the search for the fewest nodes, or return None if no movable pod has a node."""
-    candidates, costs = np.flatnonzero(layout.removable).tolist(), np.ones(len(layout.removable))
-    return (
-        ConsolidationSearch(layout.relaxed, candidates, costs, FailureTolerance(), cordons=True)
-        if layout.relaxed.groups
-        else None
-    )
 
 
 def _simple_bound(layout: PodLayout, goal: str, consolidation: ConsolidationSearch | None) -> int:
@@ -122,9 +126,9 @@ def _improve_exactly(result: Optimum, solver: ExactPlacementSolver) -> Optimum:
                 return result._replace(fewest_moves=int(nearest.bound))
     if len(result.plan.moves) > layout.moves_lower_bound(goal, result.plan.metric):
         places, bound = solver.minimise_moves(goal, result.plan.metric, len(result.plan.moves))
-        result = (result if places is None else _merge_placement(result, layout, places))._replace(
-            fewest_moves=int(bound)
-        )
+        if places is not None:
+            result = _merge_placement(result, layout, places)
+        result = result._replace(fewest_moves=int(bound))
     return result
 
 
@@ -160,3 +164,174 @@ def _improve_by_packing(result: Optimum, layout: PodLayout, consolidation: Conso
         ).find_packing(saved=-1)
     places = result.places if packing is None else packing.state.pod_node[layout.rows].astype(np.int64)
     return result._replace(best=layout.metric(result.goal, places), places=places)
+
+
+class MoveSearch:
+    """Greedy search for pod moves.
+
+    No pod leaves a topology domain in which another pod's affinity or spread needs it.
+    """
+
+    def __init__(self, layout: PodLayout):
+        self.layout, self.mover = layout, Mover(layout)
+        self._nodes = NodeTable(self.mover.state)
+
+    def find_targets(self, goal: str, bound: int, progress: Callable[[int], None]) -> dict[int, int]:
+        """Search until the metric of *goal* reaches *bound* or stops improving.
+
+        Return each moved pod's new node, in order.
+
+        *progress* is called with the metric before each step.
+        """
+        layout, mover = self.layout, self.mover
+        steps = {NODES: self._empty_nodes, LOAD: self._balance_load}.get(goal, self._place_pending)()
+        while (metric := layout.metric(goal, mover.places, mover.used)) > bound and next(steps, False):
+            progress(metric)
+        last = {move.pod: number for number, move in enumerate(mover.moves)}
+        return {pod: int(mover.places[pod]) for pod in sorted(last, key=last.__getitem__)}
+
+    # ---- one generator per goal, which yields True after each improvement ---------------------------------------
+
+    def _empty_nodes(self) -> Iterator[bool]:
+        """Empty nodes one at a time, starting with those that have few and small pods. Yield True after each."""
+        layout, mover, failures = self.layout, self.mover, 0
+        places, nodes = layout.places + 1, len(layout.removable) + 1
+        pods, sizes = np.bincount(places, minlength=nodes)[1:], np.bincount(places, layout.sizes, nodes)[1:]
+        for node in np.flatnonzero(layout.emptied(layout.places)).tolist():
+            mover.cordon(node)
+        for node in np.lexsort((-np.arange(len(pods)), pods, sizes)).tolist():
+            if not layout.removable[node] or mover.cordoned[node]:
+                continue
+            before = len(mover.moves)
+            mover.cordon(node)
+            if all(self._move_to_best_fit(pod) or self._move_by_displacing(pod) for pod in self._pods_on(node)):
+                failures = 0
+                yield True
+                continue
+            mover.undo(before)
+            mover.uncordon(node)
+            if (failures := failures + 1) >= MAX_CONSECUTIVE_FAILURES:
+                return
+
+    def _place_pending(self) -> Iterator[bool]:
+        """Place the Pending pods, smallest first, moving other pods if necessary. Yield True after each."""
+        layout, failed_groups, failures = self.layout, set[int](), 0
+        for pod in sorted(np.flatnonzero(layout.places == PENDING).tolist(), key=layout.sizes.__getitem__):
+            if layout.group[pod] in failed_groups or not self.mover.allowed(pod).any():
+                continue
+            if self._move_to_best_fit(pod) or self._move_by_displacing(pod, also_larger=True):
+                failures = 0
+                yield True
+                continue
+            failed_groups.add(layout.group[pod])
+            if (failures := failures + 1) >= MAX_CONSECUTIVE_FAILURES:
+                return
+
+    def _balance_load(self) -> Iterator[bool]:
+        """Repeatedly move the pod that best relieves the fullest node, displacing smaller pods if necessary.
+
+        Yield True after each move, and stop when none helps.
+        """
+        layout, mover = self.layout, self.mover
+        for _ in range(len(layout.rows)):
+            loads = layout.loads(mover.used)
+            node, column = map(int, np.unravel_index(loads.argmax(), loads.shape))
+            pods = [pod for pod in self._pods_on(node) if layout.requests[pod, (CPU, MEMORY)[column]]]
+            # By pod: each node's load if it gets the pod, and the higher load of source and best target.
+            target_loads, peak_load = dict[int, Floats](), dict[int, float]()
+            for pod in pods:
+                shares = 100 * layout.requests[pod, [CPU, MEMORY]] / layout.allocatable
+                target_loads[pod] = np.maximum(*(loads + shares).T)
+                min_load = target_loads[pod][mover.allowed(pod)].min(initial=np.inf)
+                peak_load[pod] = max(min_load, (loads[node] - shares[node]).max())
+            pods.sort(key=peak_load.__getitem__)
+            if not any(self._move(pod, target_loads[pod], target_loads[pod] < loads.max() - ROUNDING) for pod in pods):
+                mover.free = layout.free_below(loads.max())
+                if not any(self._move_by_displacing(pod) for pod in pods[:MAX_CANDIDATES]):
+                    return
+            yield True
+
+    # ---- one pod ------------------------------------------------------------------------------------------------
+
+    def _pods_on(self, node: int) -> list[int]:
+        """Return the movable pods on *node*, the largest first."""
+        return sorted(np.flatnonzero(self.mover.places == node).tolist(), key=lambda pod: -self.layout.sizes[pod])
+
+    def _move_to_best_fit(self, pod: int, among: Mask | None = None) -> bool:
+        """Move *pod* to the best-fitting node in the mask *among*, preferring one without a pod of its group.
+
+        Return False if no node accepts it.
+        """
+        layout, mover = self.layout, self.mover
+        spare = (layout.problem.free - mover.used - layout.requests[pod])[:, [CPU, MEMORY]] / layout.allocatable
+        costs, others = spare[:, 0] ** 2 + spare[:, 1] ** 2, mover.places[layout.group == layout.group[pod]]
+        costs[others[others != PENDING]] += 2
+        return self._move(pod, costs, among)
+
+    def _move(self, pod: int, costs: Floats, among: Mask | None) -> bool:
+        """Move *pod* to the feasible node in the mask *among* with the lowest *costs*.
+
+        Return False if there is none.
+        """
+        mover, source = self.mover, int(self.mover.places[pod])
+        if among is not None and not (among & mover.with_capacity(pod)).any():
+            return False
+
+        def cheapest(nodes: Mask) -> int:
+            nodes = nodes & self._safe_targets(pod, source) & (True if among is None else among)
+            return int(np.where(nodes, costs, np.inf).argmin()) if nodes.any() else PENDING
+
+        return mover.move(pod, cheapest)
+
+    def _safe_targets(self, pod: int, source: int) -> Mask | bool:
+        """Return a mask of the nodes that *pod* can move to from *source* without breaking an affinity or spread there.
+
+        Return True if every node is allowed.
+        """
+        if source == PENDING:
+            return True
+        mover, group = self.mover, int(self.layout.group[pod])
+        has_spread = self.layout.problem.groups[group].has_spread
+        spread = mover.framework.prepared(mover.rows[pod], PodTopologySpread.name) if has_spread else None
+        keys = {*self.layout.dependent_topology_keys.get(group, ())}
+        for rule, _, _, layout, counts in spread.hard if spread else ():
+            if layout.codes[source] >= 0 and counts[:-1].max() - counts[layout.codes[source]] > rule.max_skew:
+                keys.add(rule.topology_key)
+        codes = [self._nodes.topology(key).codes for key in keys]
+        return np.asarray(np.all([domains == domains[source] for domains in codes], axis=0)) if codes else True
+
+    def _move_by_displacing(self, pod: int, *, also_larger: bool = False) -> bool:
+        """Move *pod* to a node after moving smaller pods off it (any pods if *also_larger*).
+
+        Return False if that fails.
+        """
+        layout, mover = self.layout, self.mover
+        lacking = mover.used + layout.requests[pod] - mover.free
+        shares = (np.maximum(lacking, 0) / np.maximum(layout.problem.free, 1)).sum(axis=1)
+        allowed = np.flatnonzero(mover.allowed(pod))
+        for node in allowed[np.argsort(shares[allowed], kind="stable")[:MAX_CANDIDATES]].tolist():
+            before, is_target = len(mover.moves), np.arange(len(shares)) == node
+            others = [other for other in self._pods_on(node) if also_larger or layout.sizes[other] < layout.sizes[pod]]
+            enough = [other for other in others[::-1] if (layout.requests[other] >= lacking[node]).all()]
+            for other in dict.fromkeys((*enough, *others)):
+                if self._move_to_best_fit(other) and self._move_to_best_fit(pod, is_target):
+                    return True
+            mover.undo(before)
+        return False
+
+
+def measure_optimality_gap(placed: Placed) -> dict[str, float]:
+    """Return the ``OPTIMALITY_METRICS`` of *placed*. Unlike ``optimise``, this ignores whether a pod may be evicted."""
+    state, unbound_state = placed.state, unbind_movable_pods(placed.case)
+    nodes = {state.pod_key(pod): int(state.pod_node[pod]) for pod in np.flatnonzero(state.pod_active).tolist()}
+    for pod in unbound_state.pending_pods():
+        if unbound_state.pod_key(pod) not in nodes or unbound_state.template_of(pod).scheduling_gates:
+            unbound_state.delete(pod)
+    bound = unbound_state.bound_pods().tolist()
+    removable = find_removable_nodes(
+        unbound_state, placed.case.model, (pod for pod in bound if not belongs_to_node(unbound_state, pod))
+    )
+    places = {pod: nodes[unbound_state.pod_key(pod)] for pod in unbound_state.pending_pods()}
+    layout = PodLayout(build_packing_problem(unbound_state, placed.case.profile), places, removable)
+    goals = {"nodes_above_best": NODES, "pending_above_best": PENDING_PODS}
+    return {name: layout.metric(goal, layout.places) - lower_bound(layout, goal) for name, goal in goals.items()}

@@ -32,7 +32,9 @@ def optimise_answer(result: Optimised) -> Answer:
     bound = ""
     if result.withholds_moves:
         bound = f"The pods need at least {counted(goal.bound, 'node')}, and use {goal.now}."
-    better_goals = [name for name, other in goals.items() if other.moves] if not goal.moves else []
+    next_step = None
+    if not goal.moves and (better := next((name for name, other in goals.items() if other.moves), "")):
+        next_step = NextStep("See the moves for another goal", gxsim_command("optimise", Option("--goal", better)))
     answer = Answer(
         verdict=result.verdict,
         headline=bound or _headline(result, goal),
@@ -44,7 +46,7 @@ def optimise_answer(result: Optimised) -> Answer:
             checked=[*_describe_patches(result, goal), *_describe_optimality(result, goal)],
             assumed=list(_list_assumptions(result)),
             not_checked=list(_list_gaps(result)),
-            next_step=_suggest_goal(better_goals[0]) if better_goals else None,
+            next_step=next_step,
         ),
         details=lambda: _details(result),
         list_tables=lambda: result.tables,
@@ -85,12 +87,9 @@ def _headline(result: Optimised, goal: GoalRow) -> str:
     state = f"can be emptied{moves}" if reached < now else f"{plural(len(emptied), 'is', 'are')} already empty"
     costs = [node.cost_per_month for node in emptied if node.cost_per_month is not None]
     currencies = {node.currency for node in emptied}
-    saving = (
-        f", saving {format_money(sum(costs), *currencies)} a month"
-        if len(costs) == len(emptied) and len(currencies) == 1
-        else ""
-    )
-    return f"{len(emptied)} of {counted(len(result.node_loads), 'node')} {state}{saving}."
+    if len(costs) == len(emptied) and len(currencies) == 1:
+        state += f", saving {format_money(sum(costs), *currencies)} a month"
+    return f"{len(emptied)} of {counted(len(result.node_loads), 'node')} {state}."
 
 
 def _format_value(value: int | None, goal: str) -> str:
@@ -172,10 +171,6 @@ def _build_block(result: Optimised, goal: GoalRow, risks: Sequence[str]) -> Bloc
     return Block(title=title, why=why, breaks=" ".join(risks), fixes=list_finding_fixes(result.fixes))
 
 
-def _suggest_goal(goal: str) -> NextStep:
-    return NextStep("See the moves for another goal", gxsim_command("optimise", Option("--goal", goal)))
-
-
 def _list_assumptions(result: Optimised) -> Iterator[str]:
     if len(result.staying):
         yield f"The plan leaves {counted(len(result.staying), 'pod')} in place that cannot be moved safely."
@@ -193,11 +188,6 @@ def _list_gaps(result: Optimised) -> Iterator[str]:
         yield Detail("The lower bound ignores some pod affinity and spread rules, so it may be out of reach.")
 
 
-def _goals_grid(result: Optimised) -> Grid:
-    metric: DrawnColumn[GoalRow] = Heading("What it lowers"), lambda goal: METRICS[goal.goal]
-    return draw_table(result.goals, "Goals", "goal", metric, "now", "reached", "moves", "best", "bound")
-
-
 def _moves_grid(result: Optimised) -> Grid:
     namespace = shared_namespace(move.pod for move in result.planned_moves.records())
     return draw_table(
@@ -212,7 +202,8 @@ def _moves_grid(result: Optimised) -> Grid:
 
 
 def _details(result: Optimised) -> Iterator[Grid]:
-    yield _goals_grid(result)
+    metric: DrawnColumn[GoalRow] = Heading("What it lowers"), lambda goal: METRICS[goal.goal]
+    yield draw_table(result.goals, "Goals", "goal", metric, "now", "reached", "moves", "best", "bound")
     disruptions = draw_table(
         result.disrupted,
         "Disruptions",

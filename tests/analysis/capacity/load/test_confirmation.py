@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 import gxsim
-from gxsim.analysis.capacity.load import confirmation
+from gxsim.analysis.capacity.load import load_headroom
 from gxsim.analysis.capacity.load.load_result import N_MINUS_1, NOW
 from gxsim.analysis.runs.failures import fail_nodes
 from gxsim.analysis.runs.work_budget import WorkBudget
@@ -41,9 +41,9 @@ def test_the_sustained_factor_gets_a_run_if_it_can_matter(
         asked.append(is_sustained)
         return limit if is_sustained else replace(limit, factor=after_failure)
 
-    monkeypatch.setattr(confirmation._LoadedRuns, "confirm", confirm)
+    monkeypatch.setattr(load_headroom._LoadedRuns, "confirm", confirm)
     load = replace(load, limits={**load.limits, NOW: replace(load.limits[NOW], factor=now)})
-    confirmed = confirmation.confirm_load_limits(placed, load, is_brief=is_brief)
+    confirmed = load_headroom.confirm_load_limits(placed, load, is_brief=is_brief)
     assert confirmed.limits[N_MINUS_1].factor == after_failure
     assert any(asked) == confirms_sustained
 
@@ -56,15 +56,15 @@ def test_a_brief_answer_simulates_every_failure_that_sets_a_factor(measured, mon
     def confirm(runs, limit, failure, *, is_sustained):
         return replace(limit, factor=0.5) if failure == failures["b"] else limit
 
-    monkeypatch.setattr(confirmation._LoadedRuns, "confirm", confirm)
+    monkeypatch.setattr(load_headroom._LoadedRuns, "confirm", confirm)
     limit = load.limits[N_MINUS_1]
     recovered = replace(limit, factor=3.0, failure=failures[later_node], recovered=None)
     limit = replace(limit, factor=2.0, failure=failures["a"], recovered=recovered)
     load = replace(load, limits={**load.limits, N_MINUS_1: limit})
-    assert confirmation.confirm_load_limits(placed, load, is_brief=True).verdict.is_error == is_at_risk
+    assert load_headroom.confirm_load_limits(placed, load, is_brief=True).verdict.is_error == is_at_risk
 
 
 def test_a_factor_that_the_budget_cannot_confirm_is_a_gap(measured):
     placed, load = measured
-    confirmed = confirmation.confirm_load_limits(placed, replace(load, notes=()), WorkBudget(0))
+    confirmed = load_headroom.confirm_load_limits(placed, replace(load, notes=()), WorkBudget(0))
     assert [note.gap.reason for note in confirmed.notes] == [GapReason.UNCONFIRMED_LOAD]

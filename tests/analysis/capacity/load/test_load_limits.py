@@ -8,7 +8,7 @@ import pytest
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.capacity.load.confirmation import confirm_load_limits
+from gxsim.analysis.capacity.load.load_headroom import confirm_load_limits
 from gxsim.analysis.capacity.load.load_result import FACTORS, N_MINUS_1, NOW, ZONE_DOWN
 from gxsim.analysis.edits.revisions import apply_changes
 from gxsim.analysis.outage.failure_sweep import FailureSweep

@@ -7,7 +7,7 @@ import pytest
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.fit import sampling
-from gxsim.commands.capacity.headroom import failure_bounds
+from gxsim.commands.capacity.headroom import situations
 from gxsim.model.base.notes import GapReason
 from tests.support import builders
 from tests.support.sampling import examples, slow_except
@@ -41,7 +41,7 @@ def large_cluster(monkeypatch):
     def pretend() -> None:
         monkeypatch.setattr(sampling, "MAX_POD_COPIES", 0)
         monkeypatch.setattr(sampling, "MIN_FAILURES", 2)
-        monkeypatch.setattr(failure_bounds, "MIN_FAILURES", 2)
+        monkeypatch.setattr(situations, "MIN_FAILURES", 2)
 
     return pretend
 

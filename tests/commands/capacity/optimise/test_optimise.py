@@ -16,10 +16,9 @@ from gxsim.analysis.capacity.sizing.repacking import unbind_movable_pods
 from gxsim.analysis.placement.movable import find_movable_pods
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.cli import app
-from gxsim.commands.capacity.optimise.failure_capacity import FailureCapacity
-from gxsim.commands.capacity.optimise.optimality_gap import measure_optimality_gap
 from gxsim.commands.capacity.optimise.optimise import optimise
-from gxsim.commands.capacity.optimise.optimum import find_optimum
+from gxsim.commands.capacity.optimise.optimum import find_optimum, measure_optimality_gap
+from gxsim.commands.capacity.optimise.safe_optimum import FailureCapacity
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import PENDING
 from tests.support.builders import pdb

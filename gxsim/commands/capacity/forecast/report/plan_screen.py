@@ -19,16 +19,21 @@ from gxsim.commands.capacity.forecast.report.plan import all_steps_grid, plan_gr
 from gxsim.commands.capacity.forecast.report.section import DatedBlock, Section
 from gxsim.commands.capacity.forecast.report.step_blocks import build_step_blocks
 from gxsim.commands.capacity.forecast.wording.months import Calendar
-from gxsim.report.capacity.added_demand import describe_caps, describe_floors
 from gxsim.report.capacity.extrapolation import describe_extrapolation
-from gxsim.report.capacity.large_pods import EVEN_GAPS, describe_large_pods, title_large_pods
 from gxsim.report.capacity.load import (
     describe_coverage,
     describe_undecided_objectives,
     describe_unseen_limits,
     path_outage_block,
 )
-from gxsim.report.capacity.spare_replicas import describe_redundancy_saving
+from gxsim.report.capacity.problems import (
+    EVEN_GAPS,
+    describe_caps,
+    describe_floors,
+    describe_large_pods,
+    describe_redundancy_saving,
+    title_large_pods,
+)
 from gxsim.report.common.answer import Detail, Essential
 from gxsim.report.common.assumed import assumed_caveats, mark_assumed
 from gxsim.report.common.block import Block, Foot

@@ -1,16 +1,17 @@
-"""Bar charts for headroom and drain, with a bar per situation or node."""
+"""Bar charts for headroom, with a bar per situation, limit or node."""
 
 from collections.abc import Iterator
 
+from gxsim.analysis.capacity.load.load_result import N_MINUS_1, NOW, ZONE_DOWN, LoadLimits
 from gxsim.analysis.edits.percentile_requests import P95
 from gxsim.commands.capacity.headroom.fits import FitCount, HeadroomRow, read_fit_count, stops_scheduling
 from gxsim.commands.capacity.headroom.report.headroom import SITUATIONS, limit_text
-from gxsim.commands.capacity.headroom.report.load_rows import build_load_rows
+from gxsim.commands.capacity.headroom.report.limits import format_full_at, format_used, name_limit
 from gxsim.commands.capacity.headroom.result import Headroom
 from gxsim.model.base.notes import UNKNOWN
 from gxsim.report.capacity.load import describe_outage
 from gxsim.report.capacity.node_blocks import CURVE_LINES, describe_fullest_node, draw_fullness
-from gxsim.report.charts.bar_rows import Bar, BarRow, Key, count_lines, draw_rows
+from gxsim.report.charts.bar_rows import TIP_SHARE, Bar, BarRow, Key, count_lines, draw_rows
 from gxsim.report.charts.canvas import Canvas, get_colour
 from gxsim.report.charts.short_labels import shorten_labels
 from gxsim.report.text.formatting import listed
@@ -22,6 +23,13 @@ MEASURES = {
     P95: Key("by requests at p95", "warn"),
 }
 NAME_LETTERS = 44  # for the nodes of one failure
+CARRIED = {
+    NOW: Key("no node fails", "whole"),
+    N_MINUS_1: Key("a node down", "answering"),
+    ZONE_DOWN: Key("a zone down", "arrived"),
+}
+EXCESS_LOAD = Key("not carried", "bad")
+AXIS_RANGE = 4  # bars end at this multiple of the first limit
 
 
 def draw_headroom(answer: Headroom, canvas: Canvas) -> None:
@@ -31,7 +39,7 @@ def draw_headroom(answer: Headroom, canvas: Canvas) -> None:
         rows, xlabel = build_load_rows(load), "load, as a multiple of the current load"
         canvas.notes.extend(map(describe_outage, load.outages[:1]))
     else:
-        rows, xlabel = _build_copy_rows(answer), f"more {answer.nouns[1]} that fit"
+        rows, xlabel = build_copy_rows(answer), f"more {answer.nouns[1]} that fit"
         if unknown := _list_unknown_measures(answer):
             canvas.notes.append(f"How many fit {listed(unknown)} is unknown.")
     if (p95 := answer.p95) is not None and p95.known:
@@ -64,7 +72,7 @@ def _compute_percents(answer: Headroom) -> dict[str, dict[str, float]]:
     return {label: series for label, series in percents.items() if series}
 
 
-def _build_copy_rows(answer: Headroom) -> list[BarRow]:
+def build_copy_rows(answer: Headroom) -> list[BarRow]:
     """Return the copies that fit in each situation: by requests, by usage, and with requests at p95."""
     fits = {(fit.situation, fit.counting): fit for fit in answer.fits.records()}
     known = {measure for (_, measure), fit in fits.items() if fit.fits is not None}
@@ -116,3 +124,22 @@ def _capacity_text(capacity: FitCount, fit: HeadroomRow) -> str:
 
 def _shorten_names(names: str) -> str:
     return shorten_labels([names], NAME_LETTERS)[0]
+
+
+def build_load_rows(load: LoadLimits) -> list[BarRow]:
+    """Return a row for each limit, with the load that fills it in each situation."""
+    rows, end = [], AXIS_RANGE * max(load.limits[NOW].factor, 1)
+    for limit in load.rows:
+        bars, texts = [], []
+        for position, (situation, full) in enumerate(limit.full_at.items()):
+            is_open = situation == NOW and (full.is_lower_bound or full.factor > end)
+            height = 1 - position / len(limit.full_at)
+            length = min(full.factor, end if situation == NOW else (1 - TIP_SHARE) * end)
+            bars += [Bar(0, length, CARRIED[situation], height, is_open), Bar(full.factor, 1, EXCESS_LOAD, height)]
+            factor = format_full_at(full)
+            if situation == NOW:
+                texts.append(f"full at {factor}")
+            elif factor != format_full_at(limit.full_at[NOW]):
+                texts.append(f"{factor} with {CARRIED[situation].label}")
+        rows.append(BarRow(name_limit(limit), bars, f"{format_used(limit)} used, {'; '.join(texts)}"))
+    return rows

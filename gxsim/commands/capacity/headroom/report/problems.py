@@ -17,13 +17,13 @@ from gxsim.report.capacity.names import join_names
 from gxsim.report.capacity.problems import (
     MAX_NAMES_LENGTH,
     CapacityProblem,
+    describe_redundancy_saving,
     explain_pending,
     list_growth_problems,
     list_reserve_problems,
     name_pending,
     title_pending,
 )
-from gxsim.report.capacity.spare_replicas import describe_redundancy_saving
 from gxsim.report.text.formatting import counted, listed, plural
 from gxsim.util.sentences import NamedNode, Sentence, join_sentences
 

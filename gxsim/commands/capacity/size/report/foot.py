@@ -14,10 +14,10 @@ from gxsim.commands.capacity.size.report.idle import group_by_part
 from gxsim.commands.capacity.size.report.verification import describe_verification, find_assumption
 from gxsim.loader.nodes.prices import list_price_regions
 from gxsim.model.k8s.metrics import MIN_P95_SAMPLES
-from gxsim.report.capacity.added_demand import describe_added_pods
 from gxsim.report.capacity.devices import describe_devices
 from gxsim.report.capacity.names import join_names
 from gxsim.report.capacity.prices import describe_list_prices, describe_missing_prices
+from gxsim.report.capacity.problems import describe_added_pods
 from gxsim.report.capacity.reserves import describe_hidden_pool, describe_kept_reserves
 from gxsim.report.common.answer import Essential
 from gxsim.report.common.assumed import assumed_caveats

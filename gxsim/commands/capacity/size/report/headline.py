@@ -16,9 +16,8 @@ from gxsim.analysis.placement.cost import summarise_cost
 from gxsim.commands.capacity.size.concerns import SizeConcern
 from gxsim.commands.capacity.size.resilience_table import describe_mix, format_mix, format_monthly_cost, is_mix_brief
 from gxsim.loader.nodes.prices import format_money
-from gxsim.report.capacity.added_demand import describe_floors
 from gxsim.report.capacity.names import join_names
-from gxsim.report.capacity.problems import MAX_NAMES_LENGTH, name_pending
+from gxsim.report.capacity.problems import MAX_NAMES_LENGTH, describe_floors, name_pending
 from gxsim.report.text.formatting import counted, plural
 from gxsim.util.sentences import join_sentences
 

@@ -27,19 +27,21 @@ from gxsim.commands.capacity.size.report.verification import (
     describe_problem,
 )
 from gxsim.model.base.table import Table
-from gxsim.report.capacity.large_pods import EVEN_GAPS, describe_large_pods, title_large_pods
 from gxsim.report.capacity.load import describe_shortfall, name_bottleneck
 from gxsim.report.capacity.names import join_names
 from gxsim.report.capacity.problems import (
+    EVEN_GAPS,
     MAX_NAMES_LENGTH,
     CapacityProblem,
+    describe_large_pods,
+    describe_redundancy_saving,
     explain_pending,
     list_growth_problems,
     list_reserve_problems,
+    title_large_pods,
     title_pending,
 )
 from gxsim.report.capacity.rejections import describe_rejection
-from gxsim.report.capacity.spare_replicas import describe_redundancy_saving
 from gxsim.report.common.scheduler_reasons import overuse_sentences
 from gxsim.report.text.formatting import counted, listed, plural
 from gxsim.util.sentences import join_sentences
