@@ -1,0 +1,122 @@
+"""The advice of ``headroom``, before any of it is tried."""
+
+import pytest
+
+from gxsim.analysis.capacity.capacity_fixes import Concern
+from gxsim.analysis.placement.memory_pressure import FullNode
+from gxsim.analysis.remediation.propose import propose_control_plane
+from gxsim.analysis.targets.judge import Status
+from gxsim.commands.capacity.headroom.fixes import HeadroomQuestion, find_fixes, list_findings
+from gxsim.commands.capacity.headroom.load_findings import refer_to_size
+from gxsim.commands.capacity.headroom.result import FirstLimit, HeadroomConcern
+from gxsim.commands.capacity.headroom.shapes import SHAPES, SMALLEST, ExtraNodeRow
+from tests.support.cases.headroom import (
+    BY_USAGE,
+    CONTROL_PLANE_DOWN,
+    QUOTA,
+    WEBHOOK_DOWN,
+    build_result,
+    fits,
+    hpas,
+    load,
+    objective,
+    outage,
+    pending_pods,
+    placed,
+)
+
+
+def question(*, buys=False):
+    return HeadroomQuestion(placed().case, placed(), ask=None, place=None, buys=buys)
+
+
+def shape(like, more, cost=None, *, nodes=1, currency="USD"):
+    return ExtraNodeRow(like, 4000, 2**33, None, 110, "", more, "", cost, currency, nodes, "", "")
+
+
+@pytest.mark.parametrize(
+    ("rows", "fields", "subjects"),
+    [
+        (fits(), {}, []),
+        (fits(5, 0, **WEBHOOK_DOWN), {}, [HeadroomConcern.FATAL_FAILURE]),
+        (fits(5, 0, **CONTROL_PLANE_DOWN), {}, []),
+        (fits(0, 0, now_fields=QUOTA), {}, [HeadroomConcern.QUOTA]),
+        (fits(1, 0, now_fields=QUOTA), {}, []),
+        (fits(0, 0), {}, []),
+        (fits(), {"autoscalers": hpas(9)}, [HeadroomConcern.CAPPED_HPAS]),
+        (fits() + fits(0, 0, "volumes"), {}, ["volumes"]),
+        (fits() + fits(0, 0, "usage"), {}, ["usage"]),
+        (fits(), {"full_nodes": (FullNode("a", 0.95, None),)}, [HeadroomConcern.FULL_NODE]),
+        (fits(), BY_USAGE, [HeadroomConcern.NO_USAGE]),
+        (fits() + fits(counting="usage"), BY_USAGE, []),
+        (fits(), {"load": load()}, []),
+        (fits(), {"load": load(down_paths=["buy"])}, [HeadroomConcern.DOWN_PATHS]),
+        (fits(), {"load": load(outages=[outage()])}, [Concern.PATH_OUTAGE]),
+        (fits(), {"load": load(objectives=[objective(0.5, Status.VIOLATED)])}, [HeadroomConcern.OBJECTIVE]),
+    ],
+)
+def test_untried_advice(rows, fields, subjects):
+    result = build_result(rows, has_unknown_nodes=True, **fields)  # With unknown nodes, nothing is tried.
+    assert [fix.subjects[0] for fix in find_fixes(result, question())] == subjects
+
+
+@pytest.mark.parametrize(("proposal", "subjects"), [(None, [Concern.NODE_FAILURE]), (propose_control_plane(), [])])
+def test_size_is_suggested_for_stranded_pods_only_without_a_fix(proposal, subjects):
+    result = build_result(has_unknown_nodes=True, stranded=pending_pods("a"), pending_fix=proposal)
+    assert [fix.subjects[0] for fix in find_fixes(result, question())] == subjects
+
+
+@pytest.mark.parametrize(
+    ("rows", "buys", "measured"),
+    [
+        (fits(), False, []),
+        (fits(), True, [(HeadroomConcern.CAPACITY, "now")]),
+        (fits(5, 0), False, [(HeadroomConcern.CAPACITY, "n-1")]),
+        (fits(0, 0), False, [(HeadroomConcern.CAPACITY, "now")]),
+        (fits(5, None), False, [(HeadroomConcern.CAPACITY, "now")]),
+        (fits(5, 0, losses_of_webhooks=1, other_fits=0), False, [(HeadroomConcern.CAPACITY, "now")]),
+        (fits(5, 0, **CONTROL_PLANE_DOWN), False, [(HeadroomConcern.FATAL_FAILURE, "n-1")]),
+    ],
+)
+def test_the_situation_that_a_fix_must_improve(rows, buys, measured):
+    findings = list_findings(build_result(rows), question(buys=buys))
+    assert [(finding.subjects[0], dict(finding.measures[0].where)["situation"]) for finding in findings] == measured
+
+
+@pytest.mark.parametrize(
+    ("shapes", "added"),
+    [
+        ([shape("small", 2, 100), shape("large", 5, 300)], ["small"]),
+        ([shape("small", 2, 100), shape("large", 5, 200)], ["large"]),
+        ([shape("small", 0, 50, nodes=3), shape("large", 1, 200)], ["small"] * 3),
+        ([shape("small", 2, 100, currency="EUR"), shape("large", 5, 300)], ["large"]),
+        ([shape("small", 2, 100), shape("large", 5)], ["large"]),
+        ([shape("unpriced", 2), shape("priced", 2, 100)], ["priced"]),
+        ([shape("small", 0, nodes=3), shape("large", 0, nodes=2)], ["large"] * 2),
+        ([shape("a", 2), shape("offered", 2)], ["offered"]),
+        ([shape(SMALLEST, 9), shape("a", 2)], ["like=a"]),
+        ([shape("small", 0, nodes=None)], []),
+    ],
+)
+def test_the_nodes_to_add(shapes, added):
+    [finding] = list_findings(build_result(shapes=SHAPES.build(shapes)), question(buys=True))
+    assert [value for _, value in finding.candidates[0].changes] == added
+
+
+def test_no_node_is_proposed_if_rules_exclude_all_nodes():
+    [finding] = list_findings(build_result(fits(0, 0), shapes=SHAPES.build([shape("a", 2)])), question())
+    assert finding.candidates[0].changes == ()
+
+
+@pytest.mark.parametrize(
+    ("limits", "situation", "options"),
+    [
+        (load(2.0), "now", ["--load", "2.05x"]),
+        (load(1.1), "now", ["--load", "1.2x"]),
+        (load(2.0, 0.5), "n-1", ["--load", "1x", "--survive", "node"]),
+        (load(2.0, 1.5, 0.5), "zone", ["--load", "1x", "--survive", "zone"]),
+    ],
+)
+def test_the_load_to_size_for(limits, situation, options):
+    [command] = refer_to_size(limits, FirstLimit(situation, limits.limits[situation])).commands
+    assert list(command.words[2:]) == options
