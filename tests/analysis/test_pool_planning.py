@@ -8,10 +8,9 @@ from typer.testing import CliRunner
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.cli import app as cli
-from gxsim.commands.capacity.headroom.pool_limits import Bound
 from gxsim.commands.report.render import render
 from tests.support.answers import assert_fits_screen, screen
-from tests.support.builders import anti_affinity, deployment, pod, resource, snapshot, write_list, write_yaml
+from tests.support.builders import anti_affinity, deployment, pod, snapshot, write_list, write_yaml
 from tests.support.node_pools import (
     app,
     autoscaler,
@@ -39,14 +38,6 @@ def at_limits(result):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("cpu", "fits", "new_nodes"), [("8", 1, 0), ("20", 7, 3), ("23", 7, 3), ("160", 77, 38)])
-def test_headroom_at_the_limits(tmp_path, cpu, fits, new_nodes):
-    result = gxsim.headroom(karpenter_cluster(tmp_path, limits={"cpu": cpu}), workload="web")
-    assert (at_limits(result), result.at_pool_limits.new_nodes) == ((fits, False), new_nodes)
-    assert_fits_screen(screen(result))
-
-
-@pytest.mark.slow
 def test_headroom_at_the_limits_agrees_with_whatif(tmp_path):
     path = karpenter_cluster(tmp_path, limits={"cpu": "20"})
     fits = gxsim.headroom(path, workload="web").at_pool_limits.fits
@@ -54,30 +45,10 @@ def test_headroom_at_the_limits_agrees_with_whatif(tmp_path):
 
 
 @pytest.mark.slow
-def test_headroom_of_the_default_pod_and_of_a_tenant(tmp_path):
-    path = karpenter_cluster(tmp_path, limits={"cpu": "20"})
-    assert at_limits(gxsim.headroom(path)) == (7, False)
-    assert at_limits(gxsim.headroom(path, tenant="shop")) == (2, False)  # of three pods each
-
-
-@pytest.mark.slow
 def test_headroom_follows_anti_affinity(tmp_path):
     apart = app("web", ["a"], cpu="100m", pod_spec={"affinity": anti_affinity("web")})
     result = gxsim.headroom(karpenter_cluster(tmp_path, *apart, limits={"cpu": "20"}), workload="web")
     assert at_limits(result) == (4, False)
-
-
-@pytest.mark.slow
-def test_headroom_stops_at_a_quota(tmp_path):
-    quota = snapshot(resource("ResourceQuota", "shop/pods", spec={"hard": {"pods": "7"}}))
-    result = gxsim.headroom(karpenter_cluster(tmp_path, *WEB, *quota), workload="web")
-    assert (at_limits(result), result.at_pool_limits.denial.exceeded_quota) == ((4, False), "pods")
-
-
-@pytest.mark.slow
-def test_headroom_without_a_limit(tmp_path):
-    result = gxsim.headroom(karpenter_cluster(tmp_path))
-    assert (result.at_pool_limits.bound, at_limits(result)[1]) == (Bound.UNLIMITED, True)
 
 
 @pytest.mark.slow

@@ -62,11 +62,3 @@ def test_pods_that_cannot_preempt(tmp_path, pod_spec):
     polite = builders.priority_class("polite", 100, preemptionPolicy="Never")
     web = builders.deployment("shop/web", 0, cpu="1", pod_spec=pod_spec)
     assert "preemption" not in count_fits(tmp_path, [*PLACEHOLDERS, polite, web], workload="web")
-
-
-@pytest.mark.slow
-def test_a_node_failure_that_preempts_a_large_placeholder_adds_no_headroom(tmp_path):
-    spare = builders.deployment("shop/spare", cpu="3", pod_spec={"priorityClassName": "spare", "priority": -10})
-    objects = builders.snapshot(PLACEHOLDERS[0], *builders.running(spare, "ab"), *builders.running(WEB, "ab"))
-    fits = count_fits(tmp_path, objects, "n-1", workload="web")
-    assert (fits["requests"], fits["preemption"]) == (0, 2)

@@ -11,6 +11,7 @@ from gxsim.analysis.capacity.load.load_result import (
     OverloadedWorkload,
 )
 from gxsim.analysis.targets.judge import Status
+from gxsim.commands.capacity.headroom.quotas import TIGHT_QUOTAS, TightQuotaRow
 from gxsim.commands.capacity.headroom.report.limits import (
     describe_objective,
     explain_limit,
@@ -139,6 +140,11 @@ def test_the_load_with_a_node_down(node_down, fields, situation, carried, tone):
 def test_the_pods_beside_the_load(rows, text):
     grid = summary_grid(build_result(rows), load(2.0, 1.5, 1.2))
     assert [cells[3].text for cells in grid.rows] == ["5", text, "not checked"]
+
+
+def test_a_tight_quota_qualifies_the_pods_that_fit():
+    result = build_result(tight_quotas=TIGHT_QUOTAS.build([TightQuotaRow("shop", "team", "pods", 80.0, 4)]))
+    assert summary_grid(result, load()).rows[0][3].text == "5, but a quota allows 4 in shop"
 
 
 def test_the_main_limits_include_the_lowest_after_a_failure_and_the_objectives():

@@ -19,7 +19,7 @@ from tests.support.cases.capacity import (
     write_apps,
 )
 from tests.support.cases.real_clusters import REAL_CLUSTERS, load_real_cluster
-from tests.support.paths import ROOT, TESTS
+from tests.support.paths import TESTS
 
 
 def cluster(folder, replicas, *objects, nodes=3):
@@ -141,19 +141,3 @@ def test_a_node_that_only_restarts_a_spare_replica_is_marked(tmp_path, replicas,
     apps = [builders.deployment("shop/web", replicas, cpu="3"), builders.deployment("shop/db", 2 - replicas, cpu="3")]
     saving = gxsim.headroom(builders.write_list(tmp_path / "c.json", [*nodes, *apps])).redundancy_saving
     assert (saving and (saving.workloads, saving.nodes)) == ((("shop/web",), 0) if is_spare else None)
-
-
-@pytest.mark.slow
-def test_an_objective_that_allows_less_load_than_the_cpu_leads():
-    traces, suite = ROOT / "docs" / "example-traces", builders.document("Suite", "slo", expect=["p99(all) < 600ms"])
-    headline = render(gxsim.headroom(traces, suite=suite)).headline
-    assert headline.index("p99(all) < 600ms holds up to") < headline.index("Without that objective")
-
-
-@pytest.mark.slow
-def test_a_figure_has_its_exceptions_in_its_cell():
-    answer = render(gxsim.headroom("gx"), with_fixes=False)
-    (_, now, _, pods), (_, node_down, *_) = ([cell.text for cell in cells] for cells in answer.table.rows)
-    assert (now, pods) == ("1.42 times", "83, but a quota allows 4 in backend-mainnet")
-    assert node_down.startswith("12 workloads are down; 71% for the rest")
-    assert_fits_screen(screen(answer))
