@@ -4,8 +4,7 @@ Start with ``try_fix``, the one trial behind every table ``fixes``. It takes a `
 ``candidate`` list, looks for harm with ``trial_checks``, and words the result with ``fix_sentences``.
 
 For failures and drains, ``adviser`` proposes the candidates, ``risk_fixes`` groups the risks that share one, and
-``failure_trials`` asks the question again. ``stopgap`` says what to do during an outage, and ``needs``
-what input would settle an undecided one.
+``failure_trials`` asks the question again. ``needs`` says what input would settle an undecided one.
 
 A plan is the tried rows of ``fixes``. ``whole_plan`` joins them, counts their ``missing_capacity``, and checks them
 against every failure with ``plan_harm``. ``plan_steps`` names and orders their steps, and ``patch_plan`` makes patches

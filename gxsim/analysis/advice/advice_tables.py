@@ -152,10 +152,6 @@ class AdviceTables(Mapping[str, Table]):
     def _classifier(self) -> ImpactClassifier:
         return get_classifier(self.start) if self.start else ImpactClassifier(self.case, self._outages.state)
 
-    def _new_budget(self) -> WorkBudget:
-        """Return a budget for one table, so that its content does not depend on the order of access."""
-        return WorkBudget(inf if self.advise else self.budget.remaining)
-
     def _advice(self) -> Table[AdviceRow]:
         fixes, roots = list_fixes(self.fixes.table), self._outages.find_root_causes(self._subjects)
         subjects = _sort_outages(self._outages, self._subjects, self._classifier, is_upgrade=self.is_upgrade)
@@ -201,7 +197,8 @@ class AdviceTables(Mapping[str, Table]):
             for subject in self._subjects
             if subject not in ongoing and outages.impact_class(subject, self._classifier) > ImpactClass.BACKGROUND
         ]
-        is_affordable = self._new_budget().can_afford(RECOVERY_COST * count_work(outages.timeline))
+        budget = WorkBudget(inf if self.advise else self.budget.remaining)
+        is_affordable = budget.can_afford(RECOVERY_COST * count_work(outages.timeline))
         upcoming = felt if is_affordable and self.loss.faults else []
         tables = [recovery_actions_table(outages, upcoming, lambda: self._start, self.loss)]
         if ongoing:

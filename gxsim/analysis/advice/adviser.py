@@ -27,7 +27,9 @@ from gxsim.analysis.remediation.chooser import (
 from gxsim.analysis.remediation.effect_remedies import (
     propose_for_effect,
     propose_for_orphaned_webhook,
+    propose_for_question,
     propose_for_traffic_policy,
+    propose_unsealing,
 )
 from gxsim.analysis.remediation.fixes import ObjectionCode
 from gxsim.analysis.remediation.preemption import propose_for_preemption
@@ -35,7 +37,6 @@ from gxsim.analysis.remediation.proposal import MAX_CANDIDATES, Proposal
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.remedy_finder import RemedyFinder
 from gxsim.analysis.remediation.shared_service import propose_shared_service
-from gxsim.analysis.remediation.store_declarations import propose_for_question, propose_unsealing
 from gxsim.analysis.remediation.unready_pods import propose_for_broken_components
 from gxsim.analysis.runs.preemption import Preemptor
 from gxsim.analysis.targets.judge import Judge
@@ -273,7 +274,7 @@ class Adviser:
             or proposal.has_objection(ObjectionCode.ONE_MEMBER)
         ):
             return None
-        ref = proposal.subject or self._find_named_workload(proposal.name)
+        ref = proposal.subject or self._workloads_by_key.get(proposal.name)
         if ref is None and proposal.changes:
             ref = proposal.changes[0].object
         if ref is None and not isinstance(trouble, Proposal):
@@ -282,9 +283,6 @@ class Adviser:
             return None
         workloads = self._judge.applications.workloads(ref)
         return find_fix_location(self._case, ObjectRef(*workloads[0]) if workloads else ref)
-
-    def _find_named_workload(self, key: str) -> ObjectRef | None:
-        return self._workloads_by_key.get(key)
 
     @cached_property
     def _workloads_by_key(self) -> dict[str, ObjectRef]:

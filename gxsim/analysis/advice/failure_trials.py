@@ -92,9 +92,6 @@ class _Watch(NamedTuple):
     pod_order: int | None  # the scheduling order that showed it, unless that is the first
     bystanders: frozenset[str] = frozenset()  # victims only because a migration has created them
 
-    def including(self, others: frozenset[str]) -> _Watch:
-        return self._replace(victims=self.victims | others, roots=self.roots | others, bystanders=others)
-
 
 class FailureTrials:
     """Measures the harm in *assessment* again in a changed cluster.
@@ -148,11 +145,8 @@ class FailureTrials:
         return measure
 
     def _watch(self, trouble: RootCause | Impact, *, by_service: bool) -> Measure | None:
-        measure, judge, state = (
-            self._choose_measure(trouble, by_service=by_service),
-            self.assessment.judge,
-            self.start.state,
-        )
+        measure = self._choose_measure(trouble, by_service=by_service)
+        judge, state = self.assessment.judge, self.start.state
         if measure is None or state.cluster.has_placeholder_nodes:
             return None
         if isinstance(trouble, Impact):
@@ -236,7 +230,9 @@ class FailureTrials:
         for measure, watch in self._list_watches(changed):
             values = [reply.read(measure), _read(outcome.impacts, watch, measure)]
             if elsewhere := self._find_other_place(changed, watch):
-                values.append(_read(self._move_event(changed, elsewhere), watch, measure))
+                move = self.event.move
+                impacts = move(changed.start, elsewhere) if move else changed.sweep.evaluate(elsewhere).impacts
+                values.append(_read(impacts, watch, measure))
             measured[measure] = _find_worst(values)
         return replace(reply, measured=measured)
 
@@ -280,7 +276,9 @@ class FailureTrials:
             for measure in filter(self._watches.__contains__, finding.measures):
                 watch = self._watches[measure]
                 if measure == finding.measures[0]:
-                    watch = watch.including(frozenset(new) - watch.victims)._replace(placed=watch.placed | replaced)
+                    others = frozenset(new) - watch.victims
+                    victims, roots, placed = watch.victims | others, watch.roots | others, watch.placed | replaced
+                    watch = watch._replace(victims=victims, roots=roots, placed=placed, bystanders=others)
                 yield measure, watch._replace(failures=watch.failures[:1]) if moves_pods else watch
 
     def _list_new_objects(self, changed: ChangedCluster, workloads: set[str]) -> set[str]:
@@ -302,10 +300,6 @@ class FailureTrials:
             return None
         failure = _choose_failures(changed.sweep, watch, changed.sweep.simulated)[0]
         return None if hit.issuperset(map(state.node_name, failure.nodes)) else failure
-
-    def _move_event(self, changed: ChangedCluster, failure: Failure) -> Sequence[Impact]:
-        assert self.event is not None
-        return self.event.move(changed.start, failure) if self.event.move else changed.sweep.evaluate(failure).impacts
 
     def _describe_gain(self, measure: Measure, before: float, after: float) -> str:
         watch = self._watches[measure]

@@ -18,6 +18,7 @@ from gxsim.analysis.remediation.fixes import (
     ObjectionCode,
     Shorthand,
     find_copied_node,
+    list_copied_nodes,
     list_new_nodes,
     to_change,
 )
@@ -85,7 +86,7 @@ def describe_tried(attempt: Attempt, earlier: Sequence[Attempt], nodes: Sequence
         after.append("Raise the ResourceQuota first")
     elif attempt.quotas:
         before.append(f"{'Then' if before else 'First'} raise {describe_quota_limits(attempt.quotas)}")
-    if any(_collect_new_nodes(attempt) & _collect_new_nodes(other) for other in earlier):
+    if any(set(list_copied_nodes(attempt.changes)).intersection(list_copied_nodes(other.changes)) for other in earlier):
         after.append("The nodes of an earlier fix count too")
     limits = [f"It does not help {listed(attempt.not_helped, MAX_NAMES)}"] if attempt.not_helped else []
     sentences = [*before, _with_remark(candidate.text, gain), *_list_conditions(candidate), *after, *limits]
@@ -126,11 +127,6 @@ def describe_gains(
             gain = f"for {measure.where[0][1]}, {gain}"
         gains.setdefault(outcome, gain)
     return "; ".join(gains.values())
-
-
-def _collect_new_nodes(attempt: Attempt) -> set[str]:
-    """Return the nodes that *attempt* copies."""
-    return set(filter(None, map(find_copied_node, attempt.changes)))
 
 
 def describe_untried(candidate: Fix, findings: Sequence[TrialFinding], why: str = "") -> Fix:

@@ -10,7 +10,12 @@ from gxsim.analysis.base.change import WITH, Change
 from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.placement.required_quotas import RequiredQuotas, find_quota_limits
 from gxsim.analysis.remediation.causes import Unavailability
-from gxsim.analysis.remediation.fixes import TOPOLOGY_KEYS, find_copied_node, group_by_workload, parse_fixes
+from gxsim.analysis.remediation.fixes import (
+    TOPOLOGY_KEYS,
+    group_by_workload,
+    list_copied_nodes,
+    parse_fixes,
+)
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.replica_trials import ReplicaTrial, WantedReplicas, find_scaled_owner
 from gxsim.analysis.remediation.unblock import Unblocker
@@ -44,6 +49,5 @@ def count_missing_capacity(start: SimulationStart, changes: Sequence[Change]) ->
     if has_assumed_nodes(case.cluster) or not trial.pending:
         return MissingCapacity(quotas=quotas)
     unblocker = Unblocker(trial.state, case.model, case.profile).without_preemption()
-    added = filter(None, map(find_copied_node, changes))
-    proposal = unblocker.propose([Unavailability(pending=tuple(trial.pending))], added)
+    proposal = unblocker.propose([Unavailability(pending=tuple(trial.pending))], list_copied_nodes(changes))
     return MissingCapacity(proposal.new_nodes if proposal else (), quotas)

@@ -5,18 +5,20 @@ until replication is configured, its Service would send clients to an empty data
 """
 
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from functools import cached_property, partial
 from typing import NamedTuple
 
 from gxsim.analysis.advice.plan_steps import NamedStep
 from gxsim.analysis.advice.standing import summarise_outcomes
 from gxsim.analysis.advice.trial import Trial
-from gxsim.analysis.advice.whole_plan import PlanChecker, WholePlan, join_steps, list_steps, prepare_checker
+from gxsim.analysis.advice.whole_plan import PlanChecker, Standings, WholePlan, join_steps, list_steps, prepare_checker
 from gxsim.analysis.base.change import WITH
 from gxsim.analysis.base.fix_locations import find_fix_location
 from gxsim.analysis.base.fix_table import Effort, Fix, TreatedRisk, list_measured_objects
+from gxsim.analysis.base.patch import Patch
 from gxsim.analysis.base.step_names import name_supply
+from gxsim.analysis.edits.at_source import SourceChange, write_at_source
 from gxsim.analysis.migration.files import InputObjects
 from gxsim.analysis.remediation.changes import format_changes, list_changes
 from gxsim.analysis.remediation.fixes import (
@@ -262,3 +264,34 @@ class _PatchWriter:
                 known = self._find_known(shorthand)
                 patch, values = build_remedy_patch(known, self._objects), build_remedy_values(known)
                 yield PlannedSetting(known, fix, patch, values, find_fix_location(self._case, known.defined_with))
+
+
+@dataclass(frozen=True, slots=True)
+class WrittenFixes:
+    """The content of the files with fixes.
+
+    Attributes
+    ----------
+    patches, change, plan
+        The patches, their edits of the source, and the plan that they come from. Its standings are those of the
+        edited source.
+    whole
+        All tried fixes, for ``plan.yaml``.
+    """
+
+    patches: Sequence[Patch]
+    change: SourceChange
+    plan: PatchPlan
+    whole: WholePlan
+
+
+def collect_fixes(planned: FixPlan, other_patches: Sequence[Patch] = ()) -> WrittenFixes:
+    """Edit the source as the patches that were *planned* do, and the *other_patches* of the same command."""
+    whole, plan = planned
+    if whole.outcomes and plan.before and plan.after:
+        whole = replace(whole, standings=Standings(plan.before, plan.after, summarise_outcomes(whole.outcomes)))
+    patches = [*other_patches, *plan.patches]
+    change = write_at_source(plan.case, patches, plan)
+    if change.verification:
+        plan = replace(plan, after=change.verification.standing)
+    return WrittenFixes(patches, change, plan, whole)

@@ -1,39 +1,68 @@
 """Give the risks of ``survive``, ``lose``, ``drain`` and ``run`` their rows of ``fixes``. Start with ``RiskFixes``.
 
 Risks with the same harm, mechanism and proposal share a fix, and so a block. Those that lead the screen get trials.
+An action during an outage is simulated, and offered only if it helps. It changes no manifest, so it is a ``To do``.
 """
 
+import shlex
 from bisect import bisect
 from collections import Counter
 from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
+from math import inf
 
 from gxsim.analysis.advice.adviser import Adviser, Trouble, propose_for_races
 from gxsim.analysis.advice.candidate import TrialFinding
 from gxsim.analysis.advice.failure_trials import FailureTrials
 from gxsim.analysis.advice.fix_sentences import describe_untried
-from gxsim.analysis.advice.stopgap import find_recovery, find_stopgap
 from gxsim.analysis.advice.try_fix import TrialBudget, explain_budget, try_fix
 from gxsim.analysis.base.fix_table import Effort, Fix, Label, TreatedRisk, select_fixes
 from gxsim.analysis.base.short_node_names import shorten_nodes_in_fixes
+from gxsim.analysis.fit.displaced_pods import pods_on_nodes
+from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.outage.effects import FailedConnections, Overloaded
 from gxsim.analysis.outage.impact import Impact
+from gxsim.analysis.outage.outages import RunSubjects
+from gxsim.analysis.outage.simulated_failure import failure_horizon_s
 from gxsim.analysis.outage.user_harms import DOWNTIME_CLASSES_S
 from gxsim.analysis.placement.refusal_fixes import advise_on_pool_refusals
+from gxsim.analysis.remediation.causes import Unavailability, find_worst_failure
 from gxsim.analysis.remediation.proposal import Proposal
+from gxsim.analysis.remediation.recovery_actions import (
+    FORCE,
+    RECOVERY_ACTIONS,
+    RESTORE,
+    TAINT,
+    build_taint_fault,
+    taint_command,
+)
 from gxsim.analysis.remediation.remedy import Remedy
+from gxsim.analysis.remediation.safety import would_lose_data
+from gxsim.analysis.remediation.unblock import can_use_new_node
+from gxsim.analysis.runs.failures import BEGIN_S
+from gxsim.analysis.runs.runner import RunSpec, SimulationStart, node_stop_fault
 from gxsim.analysis.targets.assessment import Assessment
+from gxsim.analysis.targets.judge import Judge
 from gxsim.analysis.targets.mechanisms import DELAY_CODES
 from gxsim.analysis.targets.risk_records import RiskRecord, defer_repeats, has_like_victims, rank_records
 from gxsim.analysis.targets.root_causes import Harm, RootCause
 from gxsim.analysis.targets.tiers import MAX_BLOCKS, Tier, choose_leading, find_leading_tiers
+from gxsim.kube.state import pod_workload_key
 from gxsim.model.base.table import Table
 from gxsim.model.spec.suite import Disruption
+from gxsim.util.sentences import Command
+from gxsim.util.units import listed
 
 # The subjects of the fixes that belong to no risk.
 PENDING_PODS, NODE_POOLS, OTHER_ORDERS = "Pending pods", "node pools", "other scheduling orders"
 MAX_BRIEF_GROUPS = 2 * MAX_BLOCKS  # of one tier; groups that one fix ends share a block, and so let others move up
+TAINT_DELAY_S = 60.0  # assumed: someone acts as soon as the node is NotReady
+MIN_DOWNTIME_S = 300.0  # nobody powers off a node to shorten an outage that ends sooner
+RECOVERY_REMEDIES = {TAINT: Remedy.OUT_OF_SERVICE, FORCE: Remedy.FORCE_DELETE, RESTORE: Remedy.RESTORE}
+STOPGAP = (
+    "During the outage, you can move the pod by hand. Power the node off first, or two pods may write to one volume."
+)
 
 
 @dataclass(frozen=True)
@@ -179,8 +208,9 @@ class RiskFixes:
         causes = [group[0].origin for group in unhelped]
         start, judge = self.trials.start, self.assessment.judge
         if stopgap := find_stopgap(start, judge, filter(None, causes), event.nodes if event else None):
-            group = next(group for group in unhelped if group[0].origin is stopgap.cause)
-            yield replace(stopgap.fix, subjects=_list_subjects(group))
+            cause, fix = stopgap
+            group = next(group for group in unhelped if group[0].origin is cause)
+            yield replace(fix, subjects=_list_subjects(group))
 
     def _identify(self, risk: RiskRecord) -> Hashable:
         """Return a value that is equal for the same harm and mechanism in subjects that matter about as much."""
@@ -212,9 +242,9 @@ def build_other_findings(subject: str, proposals: Iterable[Proposal | None], adv
     return [TrialFinding((subject,), (), adviser.list_candidates([proposal])) for proposal in proposals if proposal]
 
 
-def build_manual_finding(subject: str, text: str, label: Label = Label.TO_DO) -> TrialFinding:
+def build_manual_finding(subject: str, text: str) -> TrialFinding:
     """Return a finding whose only advice is the sentence *text*, which has no full stop."""
-    return TrialFinding((subject,), (), [Fix(label, text)])
+    return TrialFinding((subject,), (), [Fix(Label.TO_DO, text)])
 
 
 def _list_subjects(group: Sequence[RiskRecord]) -> tuple[str, ...]:
@@ -239,3 +269,61 @@ def _measure_harm(impact: Impact) -> Hashable:
     if isinstance(impact.payload, Overloaded):
         return impact.payload.overload.cause.resource
     return impact.recovery.severity if impact.recovery else impact.missing_pods
+
+
+def find_recovery(tables: Mapping[str, Table], cause: RootCause) -> Fix | None:
+    """Return the best of the ``recovery_actions`` in *tables* for *cause*, if the snapshot shows it under way."""
+    names = {str(cause.object), *(judgement.impact.name for judgement in cause.own)}
+    for action in RECOVERY_ACTIONS.read(tables):
+        if action.is_best and action.is_under_way and action.object in names:
+            step = RECOVERY_REMEDIES[action.action].action
+            sentences = [step.format(name=action.object, nodes=listed(action.nodes.items)), *action.risk.items]
+            return Fix(
+                Label.TO_DO,
+                " ".join(f"{sentence[0].upper()}{sentence[1:]}." for sentence in sentences),
+                commands=_as_commands(action.commands.commands),
+                safeguard=_as_commands(action.commands.safeguard),
+                is_destructive=action.commands.is_destructive,
+            )
+    return None
+
+
+def _as_commands(lines: Iterable[str]) -> tuple[Command, ...]:
+    words = filter(None, (shlex.split(line, comments=True) for line in lines))
+    return tuple(Command(program, tuple(arguments)) for program, *arguments in words)
+
+
+def find_stopgap(
+    start: SimulationStart, judge: Judge, causes: Iterable[RootCause], event: Unavailability | None
+) -> tuple[RootCause, Fix] | None:
+    """Return the first of *causes* whose pods could run elsewhere, with the taint, if a run shows a clear gain."""
+    state = start.state
+    for cause in causes:
+        before_s = cause.lead.downtime_s or 0.0
+        if cause.harm is not Harm.OUTAGE or cause.failure is Disruption.DRAIN or before_s < MIN_DOWNTIME_S:
+            continue
+        failure = event or find_worst_failure(state, cause)
+        workloads = {vertex.key for vertex in judge.applications.workloads(cause.object)}
+        pods = [pod for pod in pods_on_nodes(state, failure.nodes) if pod_workload_key(state, pod) in workloads]
+        if before_s < inf and not any(state.template_of(pod).claims for pod in pods):
+            continue  # Kubernetes replaces such a pod about as soon as someone could power off its node
+        if len(failure.nodes) == 1 and pods and all(can_use_new_node(state, pod) for pod in pods):
+            if would_lose_data(state, pods_on_nodes(state, failure.nodes)):
+                continue
+            node = state.nodes[failure.nodes[0]].name
+            after_s = _measure_taint(start, cause, node)
+            if after_s <= before_s / 2 and after_s < inf:
+                is_only_node = event is not None or list(cause.failed) == [node]
+                is_named = is_only_node and not has_assumed_nodes(state.cluster)
+                program, *arguments = taint_command(node if is_named else "NODE")
+                return cause, Fix(Label.TO_DO, STOPGAP, commands=(Command(program, tuple(arguments)),))
+            return None
+    return None
+
+
+def _measure_taint(start: SimulationStart, cause: RootCause, node: str) -> float:
+    spec = RunSpec(faults=(node_stop_fault([node], BEGIN_S, None),), horizon_s=failure_horizon_s(BEGIN_S, None))
+    run = RunSubjects.simulate(start, spec, BEGIN_S, [build_taint_fault(node, BEGIN_S + TAINT_DELAY_S)])
+    victims = {judgement.impact.vertex for judgement in cause.own}
+    downtimes_s = [outage.downtime_s for outage in run.run.outages if outage.vertex in victims]
+    return max(downtimes_s, default=inf)  # without an outage, this run says nothing about the cause

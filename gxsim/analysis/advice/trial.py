@@ -37,6 +37,7 @@ class Trial:
         origin: Revision | None = None,
     ):
         self.case, self.fixes, self._start = case, fixes, start
+        self._pending: dict[str, Counter[str]] = {}
         known_state = start.state if start and not fixes else None
         self.origin = origin or Revision.first(case, known_state=known_state, finds_outages=False)
 
@@ -96,10 +97,6 @@ class Trial:
         rows = sorted(set(state.pod_node[self.list_pods(target)].tolist()) - {PENDING})
         nodes = (state.nodes[row].name for row in rows[:MAX_REPLACEMENT_CHECKS])
         return next((node for node in nodes if self.find_pending(node)[target.key]), "")
-
-    @cached_property
-    def _pending(self) -> dict[str, Counter[str]]:
-        return {}
 
     @cached_property
     def pods(self) -> dict[tuple[str, str], list[int]]:

@@ -22,7 +22,7 @@ from gxsim.analysis.placement.increments import find_pod_creators
 from gxsim.analysis.placement.required_quotas import RequiredQuotas, find_required_quotas, join_quotas
 from gxsim.analysis.placement.rollout_bounds import find_rollout_bounds
 from gxsim.analysis.remediation.causes import Unavailability
-from gxsim.analysis.remediation.fixes import Objection, ObjectionCode, list_new_nodes
+from gxsim.analysis.remediation.fixes import Objection, ObjectionCode, list_copied_nodes, list_new_nodes
 from gxsim.analysis.runs.failures import fail_nodes
 from gxsim.analysis.targets.applications import Applications
 from gxsim.kube.state import NO_OWNER, PENDING, pod_top_owner
@@ -114,28 +114,22 @@ class ClusterBefore:
 
 
 class ClusterChecks:
-    """Compares the cluster *before* with the one that *candidates* have *changed*, which has copies of *new_nodes*."""
+    """Compares the cluster *before* with the one that *candidates* have *changed*."""
 
-    def __init__(
-        self, before: ClusterBefore, changed: ChangedCluster, candidates: Sequence[Fix], new_nodes: Sequence[str]
-    ):
-        self._before, self._changed, self._candidates, self._new_nodes = before, changed, candidates, new_nodes
-        self._old = before.trial
-        self._new = Trial(self._old.case, list_new_nodes(new_nodes), changed.start, origin=self._old.origin)
+    def __init__(self, before: ClusterBefore, changed: ChangedCluster, candidates: Sequence[Fix]):
+        self._before, self._changed, self._candidates = before, changed, candidates
+        self.old = before.trial
+        new_nodes = list_new_nodes(list_copied_nodes(changed.changes))
+        self.new = Trial(self.old.case, new_nodes, changed.start, origin=self.old.origin)
         self._workloads = frozenset[str]().union(*(candidate.workloads for candidate in candidates))
-
-    @property
-    def trial(self) -> Trial:
-        """The changed cluster."""
-        return self._new
 
     def check_pods(self) -> Setback | None:
         """Check that all pods run, and that the other workloads still find nodes after a failure. Nothing is run."""
         checks = [self._check_ready, self._check_broken_pods, self._check_preemption, self._check_spread]
-        if not has_assumed_nodes(self._old.case.cluster):
+        if not has_assumed_nodes(self.old.case.cluster):
             checks += self._check_replacements, self._check_headroom
         last = self._changed.revision
-        revisions = last.since(self._old.origin) or last.since(last.origin) or ()
+        revisions = last.since(self.old.origin) or last.since(last.origin) or ()
         # A migration needs most while the old pods still run, so the quota and nodes for that usually suffice.
         setback = self.check_room(list(filter(None, map(find_both_stores, revisions))))
         return setback or next(filter(None, (check() for check in checks)), None)
@@ -145,7 +139,7 @@ class ClusterChecks:
         return self._check_quotas(migrations) or self._check_both_stores(migrations)
 
     def _check_quotas(self, migrations: Sequence[BothStores]) -> Setback | None:
-        required, before = find_required_quotas(self._new.start.state), self._before.required_quotas
+        required, before = find_required_quotas(self.new.start.state), self._before.required_quotas
         for installed in migrations:
             required = join_quotas(required, installed.find_required_quotas())
         if short := {quota: limits for quota, limits in required.items() if limits != before.get(quota)}:
@@ -159,8 +153,8 @@ class ClusterChecks:
 
     def _select_limits(self, quotas: RequiredQuotas, candidate: Fix) -> RequiredQuotas:
         """Return the limits among *quotas* that the new pods of *candidate* count against."""
-        state, namespaces = self._old.start.state, set(map(namespace_in, candidate.workloads))
-        pods = (pod for target in _as_targets(candidate.workloads) for pod in self._old.list_pods(target))
+        state, namespaces = self.old.start.state, set(map(namespace_in, candidate.workloads))
+        pods = (pod for target in _as_targets(candidate.workloads) for pod in self.old.list_pods(target))
         adds_claims = candidate.effort is Effort.MIGRATION or any(state.template_of(pod).claims for pod in pods)
         selected = {}
         for quota, limits in quotas.items():
@@ -171,38 +165,38 @@ class ClusterChecks:
 
     def _fits_present_quotas(self, candidate: Fix) -> bool:
         """Return True if the quotas surely admit the replicas that *candidate* adds, and its surge pods."""
-        state, owners, added = self._old.start.state, list[int](), 0
+        state, owners, added = self.old.start.state, list[int](), 0
         for target in _as_targets(candidate.workloads):
-            old_pods, new_pods = self._old.list_pods(target), self._new.list_pods(target)
+            old_pods, new_pods = self.old.list_pods(target), self.new.list_pods(target)
             if not (old_pods and new_pods) or state.template_of(old_pods[0]).claims:
                 return False
-            changed = self._new.start.state
+            changed = self.new.start.state
             owners.append(pod_top_owner(state, old_pods[0]))
             added += 1 + max(0, changed.owners[pod_top_owner(changed, new_pods[0])].replicas - len(old_pods))
         return find_required_quotas(state, [(owner, added) for owner in owners]) == self._before.required_quotas
 
     def _check_ready(self) -> Setback | None:
-        unready = set(_count_unready(self._new) - _count_unready(self._old))
-        unready |= _find_stalled(self._new) - _find_stalled(self._old)
-        if unready or _count_rejected(self._new) > _count_rejected(self._old):
-            find_nodes = partial(find_nodes_for_pods, self._new, _as_targets(unready))
+        unready = set(_count_unready(self.new) - _count_unready(self.old))
+        unready |= _find_stalled(self.new) - _find_stalled(self.old)
+        if unready or _count_rejected(self.new) > _count_rejected(self.old):
+            find_nodes = partial(find_nodes_for_pods, self.new, _as_targets(unready))
             return Setback(Objection(ObjectionCode.NOT_READY), frozenset(unready), find_nodes)
         return None
 
     def _check_both_stores(self, migrations: Sequence[BothStores]) -> Setback | None:
         """Check that the pods of each new store run before the old ones are deleted."""
         for installed in migrations:
-            trial = Trial(self._old.case, self._new.fixes, installed.revision.start, origin=self._old.origin)
-            if unready := set(_count_unready(trial) - _count_unready(self._old)):
+            trial = Trial(self.old.case, self.new.fixes, installed.revision.start, origin=self.old.origin)
+            if unready := set(_count_unready(trial) - _count_unready(self.old)):
                 find_nodes = partial(find_nodes_for_pods, trial, _as_targets(unready))
                 return Setback(Objection(ObjectionCode.NOT_READY), frozenset(unready), find_nodes)
         return None
 
     def _check_broken_pods(self) -> Setback | None:
         """Check that no spread rule gets credit for replacing broken pods. New pods are assumed to work."""
-        state = self._old.start.state
+        state = self.old.start.state
         for target in self._spread:
-            pods = [pod for pod in self._old.list_pods(target) if state.pod_node[pod] != PENDING]
+            pods = [pod for pod in self.old.list_pods(target) if state.pod_node[pod] != PENDING]
             if any(state.nodes[state.pod_node[pod]].ready and not state.pod_ready[pod] for pod in pods):
                 return Setback(Objection(ObjectionCode.HIDES_BROKEN_PODS), frozenset([target.key]))
         return None
@@ -210,12 +204,12 @@ class ClusterChecks:
     def _check_replacements(self) -> Setback | None:
         """Check that a spread rule keeps no replacement pod Pending that finds a node without it."""
         for target in self._spread:
-            if len(self._new.list_pods(target)) > len(self._old.list_pods(target)):
+            if len(self.new.list_pods(target)) > len(self.old.list_pods(target)):
                 continue  # an added pod may stay Pending
-            node = self._new.find_unreplaced_node(target)
-            if node and not self._old.find_unreplaced_node(target):
-                failure = Unavailability((self._new.start.state.node_index[node],))
-                find_nodes = partial(find_nodes_for_failures, self._new, [failure])
+            node = self.new.find_unreplaced_node(target)
+            if node and not self.old.find_unreplaced_node(target):
+                failure = Unavailability((self.new.start.state.node_index[node],))
+                find_nodes = partial(find_nodes_for_failures, self.new, [failure])
                 return Setback(Objection(ObjectionCode.BLOCKS_REPLACEMENT, node), frozenset([target.key]), find_nodes)
         return None
 
@@ -226,62 +220,62 @@ class ClusterChecks:
 
     def _check_preemption(self) -> Setback | None:
         revision = self._changed.revision
-        steps = revision.since(self._old.origin) or [revision]
+        steps = revision.since(self.old.origin) or [revision]
         victims = {str(row.workload.ref) for step in steps for row in step.rolled_out.preempted}
-        victims &= set(self._new.list_displaced(self._old)) - self._workloads - _find_placeholders(self._old)
+        victims &= set(self.new.list_displaced(self.old)) - self._workloads - _find_placeholders(self.old)
         if not victims:
             return None
-        scaled = [target for target in _as_targets(self._workloads) if self._old.list_pods(target)]
-        find_nodes = partial(find_nodes_against_preemption, self._new, self._old, scaled)
+        scaled = [target for target in _as_targets(self._workloads) if self.old.list_pods(target)]
+        find_nodes = partial(find_nodes_against_preemption, self.new, self.old, scaled)
         return Setback(Objection(ObjectionCode.PREEMPTS, min(victims)), find_nodes=find_nodes)
 
     def _check_spread(self) -> Setback | None:
         """Check that pods which are meant to back each other up have more than one node."""
-        confined = list(filter(self._new.shares_one_node, self._spread))
+        confined = list(filter(self.new.shares_one_node, self._spread))
         if not confined:
             return None
-        find_nodes = partial(find_nodes_for_pods, self._new, confined)
+        find_nodes = partial(find_nodes_for_pods, self.new, confined)
         objection = Objection(ObjectionCode.MOVES_RISK, "another node")
         return Setback(objection, frozenset(target.key for target in confined), find_nodes)
 
     def _check_headroom(self) -> Setback | None:
         """Check that no failure of a node leaves more pods Pending. Spare pods of the changed workloads may."""
-        if self._new.placement == self._old.placement:
+        if self.new.placement == self.old.placement:
             return None
-        fullest = [node for node in self._old.costliest_nodes if node in self._new.start.state.node_index]
+        fullest = [node for node in self.old.costliest_nodes if node in self.new.start.state.node_index]
         nodes = dict.fromkeys((*fullest, *self._receivers[:MAX_RECEIVERS]))
         lost = {node: count for node in nodes if (count := self._count_newly_pending(node)) > 0}
         if not lost:
             return None
         worst_first = sorted(lost, key=lambda node: -lost[node])
-        failures = [Unavailability((self._new.start.state.node_index[node],)) for node in worst_first]
+        failures = [Unavailability((self.new.start.state.node_index[node],)) for node in worst_first]
         spare = {key for key in self._moved if not any(self._is_newly_stranded(key, node) for node in lost)}
-        find_nodes = partial(find_nodes_for_failures, self._new, failures, spare)
+        find_nodes = partial(find_nodes_for_failures, self.new, failures, spare)
         return Setback(Objection(ObjectionCode.USES_HEADROOM, worst_first[0]), find_nodes=find_nodes)
 
     def _count_newly_pending(self, node: str) -> int:
-        pending = self._new.find_pending(node)
+        pending = self.new.find_pending(node)
         stranded = sum(self._is_newly_stranded(key, node) for key in self._moved.intersection(pending))
         others = sum(count for key, count in pending.items() if key not in self._moved)
-        if others and node in self._old.start.state.node_index:
-            others -= sum(count for key, count in self._old.find_pending(node).items() if key not in self._moved)
+        if others and node in self.old.start.state.node_index:
+            others -= sum(count for key, count in self.old.find_pending(node).items() if key not in self._moved)
         return stranded + max(others, 0)
 
     def _is_newly_stranded(self, key: str, node: str) -> bool:
         """Return True if the failure of *node* leaves the workload *key* no pod, and none did before the change."""
         [target] = _as_targets([key])
-        if not 0 < len(self._new.list_pods(target)) <= self._new.find_pending(node)[key]:
+        if not 0 < len(self.new.list_pods(target)) <= self.new.find_pending(node)[key]:
             return False
-        hosts = [host for (other, host) in self._old.placement if other == key]
-        placed = sum(self._old.placement[key, host] for host in hosts)  # a Pending pod was no spare
-        return bool(hosts) and all(self._old.find_pending(host)[key] < placed for host in hosts)
+        hosts = [host for (other, host) in self.old.placement if other == key]
+        placed = sum(self.old.placement[key, host] for host in hosts)  # a Pending pod was no spare
+        return bool(hosts) and all(self.old.find_pending(host)[key] < placed for host in hosts)
 
     def list_nodes_to_fail(self) -> Iterator[str]:
         """Yield the nodes whose failure is most likely to get worse: those with new pods, and then the fullest."""
-        if self._new.placement != self._old.placement and not has_assumed_nodes(self._old.case.cluster):
-            present = self._old.start.state.node_index.keys() & self._new.start.state.node_index.keys()
+        if self.new.placement != self.old.placement and not has_assumed_nodes(self.old.case.cluster):
+            present = self.old.start.state.node_index.keys() & self.new.start.state.node_index.keys()
             yield from (
-                node for node in dict.fromkeys((*self._receivers, *self._old.costliest_nodes)) if node in present
+                node for node in dict.fromkeys((*self._receivers, *self.old.costliest_nodes)) if node in present
             )
 
     def check_failure(self, node: str, reply: TrialReply) -> Setback | None:
@@ -290,10 +284,10 @@ class ClusterChecks:
         if old.lacks_room:  # which pods then lose is random, and ``_check_headroom`` has counted them
             return None
         if objection := self.compare_impacts(old.impacts, new.impacts):
-            find_nodes = partial(find_nodes_for_failures, self._new, [Unavailability(new.failure.nodes)], self._moved)
+            find_nodes = partial(find_nodes_for_failures, self.new, [Unavailability(new.failure.nodes)], self._moved)
             if any(impact.effect in SHORTAGES for impact in new.impacts):
                 crowded = list_crowded_nodes(new.impacts) - list_crowded_nodes(old.impacts)
-                find_nodes = partial(find_relief_nodes, self._new, self._workloads, crowded)
+                find_nodes = partial(find_relief_nodes, self.new, self._workloads, crowded)
             text = f"it is worse for {objection.object} if {node} fails"
             return Setback(Objection(ObjectionCode.HARMFUL, text), find_nodes=find_nodes)
         return None
@@ -317,12 +311,12 @@ class ClusterChecks:
     @cached_property
     def _moved(self) -> frozenset[str]:
         """The keys of the workloads that the candidates name, or that have a pod in a new place."""
-        return self._workloads | {key for key, _ in self._new.placement - self._old.placement}
+        return self._workloads | {key for key, _ in self.new.placement - self.old.placement}
 
     @cached_property
     def _receivers(self) -> list[str]:
         """The names of the nodes that have got pods, those with the most first."""
-        counts = Counter(node for _, node in (self._new.placement - self._old.placement).elements())
+        counts = Counter(node for _, node in (self.new.placement - self.old.placement).elements())
         return sorted(counts, key=lambda node: (-counts[node], node))
 
 

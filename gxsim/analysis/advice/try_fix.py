@@ -34,7 +34,7 @@ from gxsim.analysis.base.fix_table import Fix, Label, MeasuredFinding
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.edits.edits import list_changes
 from gxsim.analysis.edits.revisions import Revision
-from gxsim.analysis.remediation.fixes import Objection, ObjectionCode, find_copied_node
+from gxsim.analysis.remediation.fixes import Objection, ObjectionCode, find_copied_node, list_copied_nodes
 from gxsim.analysis.remediation.proposal import MAX_CANDIDATES
 from gxsim.analysis.runs.work_budget import WorkBudget
 from gxsim.analysis.targets.root_causes import ROOT_CAUSES
@@ -225,7 +225,7 @@ class _Search:
         self._budget.rollouts -= 1
         question, changes = self._question, _join_changes(group)
         findings = [finding for attempt in group for finding in attempt.findings]
-        candidates, new_nodes = [attempt.candidate for attempt in group], _list_new_nodes(group)
+        candidates = [attempt.candidate for attempt in group]
 
         @cache
         def check_before_deletion(revision: Revision) -> Setback | None:
@@ -234,7 +234,7 @@ class _Search:
             if installed is None or installed.revision.refused:
                 return None
             halfway = ChangedCluster(question, installed.revision, changes, findings)
-            return ClusterChecks(self._before, halfway, candidates, new_nodes).check_room([installed])
+            return ClusterChecks(self._before, halfway, candidates).check_room([installed])
 
         try:
             revision = question.apply_changes(changes, until=check_before_deletion)
@@ -245,7 +245,7 @@ class _Search:
             changed = ChangedCluster(question, revision, changes, findings)
             if not self._checks_cluster(revision):
                 return _Rollout(changed, None)
-            checks = ClusterChecks(self._before, changed, candidates, new_nodes)
+            checks = ClusterChecks(self._before, changed, candidates)
         except ScenarioError as error:
             return _explain_error(error)
         return checks.check_pods() or _Rollout(changed, checks)
@@ -450,7 +450,7 @@ def _join_changes(group: Sequence[Attempt]) -> tuple[Change, ...]:
 
 
 def _list_new_nodes(group: Sequence[Attempt]) -> list[str]:
-    return list(filter(None, map(find_copied_node, _join_changes(group))))
+    return list_copied_nodes(_join_changes(group))
 
 
 def _makes_room(attempt: Attempt) -> bool:

@@ -231,15 +231,14 @@ class PlanChecker:
     def _roll_out(self, plan: WholePlan) -> Trial | Setback:
         """Return the cluster with *plan* if its pods run, or else what is wrong with it."""
         changes = plan.changes
-        new_nodes = list(filter(None, map(find_copied_node, changes)))
         try:
             changed = ChangedCluster(self._question, self._apply(plan), changes, ())
             for update in changed.revision.refused.values():
                 return Setback(Objection(ObjectionCode.INVALID, f"{update.subject}: {update.why}"))
-            checks = ClusterChecks(self._cluster, changed, (), new_nodes)
+            checks = ClusterChecks(self._cluster, changed, ())
         except ScenarioError as error:
             return Setback(Objection(ObjectionCode.INVALID, error.problem))
-        return checks.check_pods() or checks.trial
+        return checks.check_pods() or checks.new
 
     def _blame(self, steps: Sequence[Fix], failed: _Failed) -> tuple[int, Objection]:
         """Find the first of *steps* with which the plan has *failed*. Only the run that showed its harm is repeated."""

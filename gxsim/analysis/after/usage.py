@@ -8,7 +8,7 @@ from collections.abc import Iterator, Mapping, Sequence
 
 import numpy as np
 
-from gxsim.analysis.after.nodes import is_down
+from gxsim.analysis.after.export import is_down
 from gxsim.analysis.after.objects import Object, SnapshotClock, key_of, merge
 from gxsim.kube.demand.workloads import build_demand
 from gxsim.kube.state import PHASE_RUNNING, ClusterState, pod_workload_key

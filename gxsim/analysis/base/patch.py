@@ -4,12 +4,15 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-API_VERSIONS = {  # of the patched kinds outside apps/v1
+API_VERSIONS = {  # of the kinds that fixes write, outside apps/v1
     "HorizontalPodAutoscaler": "autoscaling/v2",
     "HTTPScaledObject": "http.keda.sh/v1alpha1",
+    "NetworkPolicy": "networking.k8s.io/v1",
+    "PersistentVolumeClaim": "v1",
     "PodDisruptionBudget": "policy/v1",
     "ReplicationController": "v1",
     "ScaledObject": "keda.sh/v1alpha1",
+    "Service": "v1",
 }
 
 

@@ -45,8 +45,9 @@ from gxsim.kube.kubelet.node_local_data import (
     required_paths,
 )
 from gxsim.kube.scheduler import SchedulerProfile
-from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owner, pod_top_owners, pod_workload_key, pod_workload_kind
-from gxsim.kube.state.ownership import describe_unsimulated_owner
+from gxsim.kube.scheduler.plugins.node_unschedulable import CORDON
+from gxsim.kube.state import ClusterState, pod_top_owners, pod_workload_key, pod_workload_kind
+from gxsim.kube.state.ownership import describe_unsimulated_owner, pod_workload
 from gxsim.kube.state.selection import service_pod_mask
 from gxsim.loader.case import Case
 from gxsim.model.base.table import Row, Table, TableSchema
@@ -76,6 +77,8 @@ NODE_DOWN = "node down"
 NO_API_SERVER = "no API server"
 PREEMPTED = "preempted"
 OUT_OF_MEMORY = "out of memory"
+TOLERATES_CORDON = "tolerates cordon"
+NARROW_TOLERATIONS = f"narrow its tolerations, so that none matches {CORDON.key}"
 
 
 class Obstacle(Row, frozen=True):
@@ -159,10 +162,8 @@ def find_unrecovered_pods(
             if outcome.successor_key in sealed:
                 yield Obstacle(row.node, row.pod, outcome.cause, Reason(ReasonCode.SEALED), UNSEAL)
                 continue
-            why, remedy = (
-                _explain_missing_replacement(uncordoned, profile, outcome),
-                UNCORDON_DOES_NOT_HELP.format(node=shlex.quote(row.node)),
-            )
+            why = _explain_missing_replacement(uncordoned, profile, outcome)
+            remedy = UNCORDON_DOES_NOT_HELP.format(node=shlex.quote(row.node))
             yield Obstacle(row.node, row.pod, outcome.cause, why, remedy)
 
 
@@ -206,19 +207,10 @@ def find_terminating_pods(
         if not state.nodes[node].ready:
             name, why = state.nodes[node].name, Reason(ReasonCode.DRAIN_NODE_DOWN)
             remedy = REMEDIES[NODE_DOWN].format(node=shlex.quote(name))
-            if any(
-                check_ephemeral_data(state, other)
-                for other in np.flatnonzero(state.pod_exists & (state.pod_node == node)).tolist()
-            ):
+            pods = np.flatnonzero(state.pod_exists & (state.pod_node == node)).tolist()
+            if any(check_ephemeral_data(state, other) for other in pods):
                 remedy = KEEP_EMPTY_DIRS
-            yield Obstacle(
-                name,
-                final_state.pod_key(pod),
-                NODE_DOWN,
-                why,
-                remedy,
-                blocks=True,
-            )
+            yield Obstacle(name, final_state.pod_key(pod), NODE_DOWN, why, remedy, blocks=True)
         elif at(*run.timeline.changes("pod_exists").for_row(pod), np.nextafter(timed_out_s[node], 0.0)):
             yield build_terminating_obstacle(final_state, pod)
 
@@ -276,10 +268,8 @@ def find_webhook_outages(state: ClusterState, order: Sequence[int], run: Complet
     withdrawn. The simulation admits them, but a real cluster may reject them.
     """
     down_services = {row.service for row in SERVICES.read(run.tables) if row.none_s}
-    services, leaving = (
-        {service.key: service for service in state.cluster.services},
-        state.pod_ready & np.isin(state.pod_node, order),
-    )
+    services = {service.key: service for service in state.cluster.services}
+    leaving = state.pod_ready & np.isin(state.pod_node, order)
     for webhook in state.cluster.webhooks_calling(down_services):
         for pod in np.flatnonzero(leaving & service_pod_mask(state, services[webhook.service])).tolist():
             why = Reason(ReasonCode.WEBHOOK_LOSES_ENDPOINTS, webhook.name)
@@ -419,22 +409,17 @@ def _find_move_obstacle(
         cause, why = "bare pod", Reason(ReasonCode.DRAIN_BARE_POD)
     elif blocker and blocker.code is ReasonCode.NODE_NAME:
         cause, why = "node name", Reason(ReasonCode.DRAIN_NODE_NAME)
+    elif blocker and (zone := blocker.details.get("zone")):
+        cause, why = "volume zone", Reason(ReasonCode.DRAIN_ZONAL_VOLUME, zone).also(explain_new_node(state, pod))
     elif blocker:
-        zone = blocker.details.get("zone", "")
         cause, why = "volume", Reason(ReasonCode.DRAIN_LOCAL_VOLUME)
-        if zone:
-            cause, why = (
-                "volume zone",
-                Reason(ReasonCode.DRAIN_ZONAL_VOLUME, zone).also(explain_new_node(state, pod)),
-            )
     elif error and is_fargate_pod(state, pod):
         cause, why = NEW_NODE, Reason(ReasonCode.FARGATE_STARTS_NODE)
     elif error:
         cause, why = NO_CAPACITY, Reason.unschedulable(error).also(explain_new_node(state, pod))
     else:
         return None
-    template, owner = state.template_of(pod), pod_top_owner(state, pod)
-    workload = None if owner == NO_OWNER else state.owners[owner].workload
+    template, workload = state.template_of(pod), pod_workload(state, pod)
     has_other_nodes = len(state.nodes) > len(drained_nodes)
     is_confined = cause == NO_CAPACITY and has_other_nodes and allowed_nodes(template, state.nodes) <= {*drained_nodes}
     if is_confined:
@@ -502,3 +487,23 @@ def explain_blocked_eviction(state: ClusterState, pod: int, message: str) -> Rea
     if rule.code in (ReasonCode.HOLDS_LAST_COPY, ReasonCode.COPY_CANNOT_MOVE):
         return rule
     return Reason(ReasonCode.NEVER_EVICTED, details={"message": message, "rule": rule})
+
+
+def find_returning_pods(state: ClusterState, evictions: Table[EvictionRow]) -> Iterator[Obstacle]:
+    """Yield an obstacle for each of *evictions* that tolerates the cordon, and returns to its node in *state*.
+
+    ``kubectl drain`` waits only for the pods that it listed at first, so it succeeds although the node is not empty.
+    """
+    returns = [row for row in evictions.records() if row.successor_node == row.node]
+    pods = {state.pod_key(pod): pod for pod in range(len(state.pod_names))} if returns else {}
+    for eviction in returns:
+        pod, node = pods[eviction.pod], state.node_index[eviction.node]
+        template = state.template_of(pod)
+        if belongs_to_node(state, pod) or not any(toleration.tolerates(CORDON) for toleration in template.tolerations):
+            continue
+        if rescheduling_blocker(state, pod, (node,), NodeDisruption.DRAIN):  # this has an obstacle of its own
+            continue
+        remedy = NARROW_TOLERATIONS
+        if allowed_nodes(template, state.nodes) == {node}:
+            remedy = f"allow it on other nodes, and {remedy}"
+        yield Obstacle(eviction.node, eviction.pod, TOLERATES_CORDON, Reason(ReasonCode.RETURNS_TO_NODE), remedy)

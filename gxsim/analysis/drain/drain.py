@@ -50,7 +50,7 @@ from gxsim.analysis.drain.evictions import (
 )
 from gxsim.analysis.drain.fixes import with_drain_fixes
 from gxsim.analysis.drain.jobs import add_long_running_jobs
-from gxsim.analysis.drain.metrics import build_ranges_table, collect_run_metrics
+from gxsim.analysis.drain.metrics import merge_runs
 from gxsim.analysis.drain.outages import find_affected_pods
 from gxsim.analysis.drain.pod_timings import find_extreme_timings
 from gxsim.analysis.edits.revisions import apply_changes
@@ -81,7 +81,6 @@ from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.propagation import MAY_FAIL
 from gxsim.simulation.results.health import FAILING, FailingRow, HealthCause, find_permanent_policy_outages
 from gxsim.simulation.results.node_pools import pool_tables
-from gxsim.simulation.results.ranges import MetricKey
 from gxsim.simulation.upgrade import TIMEOUT_S
 from gxsim.util.progress import announce_verdict
 
@@ -183,16 +182,9 @@ def drain(
         plan = simulate_run(
             None, given=given, build_advice=build_advice, namespace=namespace, is_only_run=runs == 1 and not suite
         )
-        by_seed = {plan.seed: _collect_metrics(plan)}
-        for other_seed, other in others:
-            by_seed[other_seed] = _collect_metrics(other)
-            plan = widen_drain_plan(plan, other, is_run=True)
-            if progress:
-                progress(len(by_seed) / runs)
-    plan = replace(plan, runs=runs, namespace=namespace).with_impacts().with_assessment(suite)
-    if runs > 1:
-        plan = replace(plan, ranges=build_ranges_table(by_seed))
-    elif len(plan.pods) and plan.beginning:
+        plan = merge_runs(replace(plan, runs=runs, namespace=namespace), others, widen_drain_plan, progress)
+    plan = plan.with_impacts().with_assessment(suite)
+    if runs == 1 and len(plan.pods) and plan.beginning:
         plan = replace(plan, beginning=replace(plan.beginning, one_run=SingleRun(plan.seed, "drain")))
     drain_again = partial(
         drain,
@@ -213,16 +205,6 @@ def find_drain_obstacles(case: Case, nodes: Sequence[str]) -> Sequence[Obstacle]
     predicted = _predict_all_obstacles(start, nodes)
     order, drains = _order_nodes(start, predicted, TIMEOUT_S)
     return _examine_drains(start, order, drains, predicted, TIMEOUT_S).obstacles
-
-
-def _collect_metrics(plan: DrainPlan) -> dict[MetricKey, float | None]:
-    return collect_run_metrics(
-        plan.duration_s,
-        services=plan.observed.services,
-        quorums=plan.observed.quorums,
-        jobs=plan.jobs,
-        obstacles=plan.obstacles,
-    )
 
 
 def _simulate_plan(
@@ -292,13 +274,7 @@ def _simulate_plan(
     if build_advice:
         plan = replace(plan, observed=replace(plan.observed, classifier=get_classifier(start)))
         fix_budget = budget.reserve(FIX_WORK)
-        advice = build_advice(
-            start=start,
-            loss=drains.run.spec,
-            health=health,
-            from_s=BEGIN_S,
-            budget=fix_budget,
-        )
+        advice = build_advice(start=start, loss=drains.run.spec, health=health, from_s=BEGIN_S, budget=fix_budget)
         run_end = FinalState.of_run(case, drains.run.timeline, "after the drain", start=state)
         plan = replace(plan, advice=replace(advice, case=advice.case.in_order(case.pod_order)), run_end=run_end)
     if with_range:

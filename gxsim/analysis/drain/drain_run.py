@@ -13,11 +13,11 @@ from gxsim.analysis.drain.blockers import (
     find_out_of_memory_pods,
     find_preempted_pods,
     find_quorum_losses,
+    find_returning_pods,
     find_terminating_pods,
     find_webhook_outages,
 )
 from gxsim.analysis.drain.evictions import EvictionRow
-from gxsim.analysis.drain.returning_pods import find_returning_pods
 from gxsim.analysis.edits.revisions import apply_changes
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.remedy import Remedy

@@ -121,9 +121,7 @@ def _find_fixes(
 
 
 def _summarise(plan: Plan) -> EventOutcome:
-    judged = plan.judged
-    assert judged is not None
-    return EventOutcome(judged, plan.impacts, plan.verdict)
+    return EventOutcome(plan.judged, plan.impacts, plan.verdict)
 
 
 def _move_drain(drain_again: DrainAgain, start: SimulationStart, failure: Failure) -> Sequence[Impact]:

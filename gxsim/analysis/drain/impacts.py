@@ -8,7 +8,7 @@ from msgspec import structs
 
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.drain import blockers
-from gxsim.analysis.drain.blockers import Obstacle
+from gxsim.analysis.drain.blockers import TOLERATES_CORDON, Obstacle
 from gxsim.analysis.drain.causes import DrainCauses
 from gxsim.analysis.drain.downtime import (
     DowntimeRange,
@@ -23,7 +23,6 @@ from gxsim.analysis.drain.downtime import (
 from gxsim.analysis.drain.evictions import NEW_NODE, NOT_ON_UNCORDON, UNCORDON, EvictionRow
 from gxsim.analysis.drain.jobs import DrainJobRow
 from gxsim.analysis.drain.outages import build_quorums_table, build_services_table, is_data_lost
-from gxsim.analysis.drain.returning_pods import TOLERATES_CORDON
 from gxsim.analysis.drain.upgrade_run import FORCED, LOST_VOLUME
 from gxsim.analysis.outage.channel_stalls import with_channel_stalls
 from gxsim.analysis.outage.cluster_dns import KeptDns, find_kept_dns
@@ -251,11 +250,6 @@ def _with_blocked_waits(impact: Impact, turns: Sequence[NodeUpgrade]) -> Impact:
     return replace(impact, outage=note_waits(impact.outage), own_outage=own_outage, extensions=tuple(extensions))
 
 
-def is_workload_outage(impact: Impact) -> bool:
-    """Return True if *impact* is the outage of a workload without a Service. Its payload then lists its pods."""
-    return isinstance(impact.payload, UnselectedPods)
-
-
 def obstacle_verdict(state: ClusterState, obstacle: Obstacle) -> Verdict:
     """Return the verdict on the harm that *obstacle* does apart from outages and Pending pods, such as data loss."""
     effect = _obstacle_effect(state, obstacle, is_brief=False)
@@ -303,7 +297,7 @@ def find_plan_impacts(
     traffic = (impact for impact in observed.outages if impact.object.kind in TRAFFIC_KINDS)
     # A Service or quorum stands for the risk to a path or channel, but none does for that to an entry point.
     impacts += (impact for impact in traffic if impact.effect is Effect.DOWN or impact.object.kind == ENTRY)
-    impacts += filter(is_workload_outage, observed.outages)
+    impacts += (impact for impact in observed.outages if isinstance(impact.payload, UnselectedPods))
     impacts += race_impacts(races)
     if course is not Verdict.OK:
         impacts.append(Impact(CLUSTER, Effect.DRAIN_BLOCKED, severity=course))

@@ -27,15 +27,16 @@ from gxsim.analysis.drain.blockers import (
     find_out_of_memory_pods,
     find_pod_obstacles,
     find_preempted_pods,
+    find_returning_pods,
     find_unrecovered_pods,
     find_webhook_outages,
     observe_drain_run,
     with_scheduling_fixes,
 )
 from gxsim.analysis.drain.evictions import NOT_ON_UNCORDON, EvictionRow, index_pod_outcomes
-from gxsim.analysis.drain.returning_pods import find_returning_pods
 from gxsim.analysis.outage.observed_run import ObservedRun
 from gxsim.analysis.remediation.drain_remedies import pdb_remedy
+from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.runs.runner import CompletedRun, RunSpec, SimulationStart, create_simulation
 from gxsim.analysis.runs.tables import RunTables
 from gxsim.kube.controllers.disruption.eviction import NodeDrain
@@ -208,20 +209,14 @@ def _find_blockers(state: ClusterState, drain: NodeDrain, batch: Sequence[int], 
     messages, node = {event.name: event.message for event in rejections}, state.nodes[drain.node].name
     pods = (state.pod_active & (state.pod_node == drain.node)).nonzero()[0].tolist()
     for pod in (pod for pod in pods if pod in drain.next_try_s or state.pod_key(pod) in drain.failed):
-        key, remedy = state.pod_key(pod), pdb_remedy(state, pod, batch, case)
+        key = state.pod_key(pod)
+        remedy: Proposal | str = pdb_remedy(state, pod, batch, case)
         why = explain_blocked_eviction(state, pod, messages.get(key, ""))
         if any(is_sealed(state, row) for row in _list_unready_siblings(state, pod)):
-            yield Obstacle(node, key, "budget", why.also(Reason(ReasonCode.SEALED)), UNSEAL, blocks=True)
-            continue
-        is_slow = _awaits_starting_pods(state, pod)
-        yield Obstacle(
-            node,
-            key,
-            "budget",
-            why,
-            SPEED_UP if is_slow else remedy,
-            blocks=True,
-        )
+            why, remedy = why.also(Reason(ReasonCode.SEALED)), UNSEAL
+        elif _awaits_starting_pods(state, pod):
+            remedy = SPEED_UP
+        yield Obstacle(node, key, "budget", why, remedy, blocks=True)
     yield from (build_terminating_obstacle(state, pod) for pod in drain.evicted)
 
 

@@ -6,6 +6,7 @@ from functools import cached_property
 from typing import Any, NamedTuple
 
 from gxsim.analysis.base.change import Change
+from gxsim.analysis.base.patch import API_VERSIONS
 from gxsim.analysis.base.stage import MigrationStage, StageFile, StageFileRole
 from gxsim.kube.apiserver.kinds import lookup_kind
 from gxsim.loader.files.documents import Document
@@ -17,13 +18,6 @@ from gxsim.model.k8s.cluster import Cluster
 from gxsim.util.nested_fields import list_at, text_at
 
 Object = dict[str, Any]
-API_VERSIONS = {  # of the built-in kinds outside apps/v1
-    "HorizontalPodAutoscaler": "autoscaling/v2",
-    "NetworkPolicy": "networking.k8s.io/v1",
-    "PersistentVolumeClaim": "v1",
-    "PodDisruptionBudget": "policy/v1",
-    "Service": "v1",
-}
 PREVIEW_USAGE = "Do not apply this file to the cluster. gxsim reads it in place of what you install."
 
 

@@ -4,7 +4,6 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
-from typing import Any
 
 from gxsim.analysis.migration.files import InputObjects, Object
 from gxsim.loader.apply.immutable_fields import PVC_KIND
@@ -140,13 +139,14 @@ class OldStore:
         has_argument = "requirepass" in str([self._server.get("command"), self._server.get("args")])
         annotations = {REPLACES: ",".join(member.name for member in self.members)}
         host, port = self._find_address()
+        resources = {side: dict(mapping_at(self._server, "resources", side)) for side in ("requests", "limits")}
         return StoreOrder(
             name=name,
             namespace=self.namespace,
             annotations=annotations | {STORE_ANNOTATION: settings} if settings else annotations,
             replicas=replicas,
             version=self._read_version(),
-            resources={side: dict(amounts) for side in ("requests", "limits") if (amounts := self._size(side))},
+            resources={side: amounts for side, amounts in resources.items() if amounts},
             size=format_quantity(pvc.size_bytes, "binary") if pvc and pvc.size_bytes else "",
             storage_class=self._name_storage_class(pvc) if pvc else None,
             node_selector={key: value for key, value in template.node_selector.items() if key != HOSTNAME},
@@ -176,15 +176,12 @@ class OldStore:
         invented = {item.name for item in self.objects.cluster.storage_classes if has_invented_name(item)}
         return None if pvc.storage_class in invented else pvc.storage_class
 
-    def _size(self, side: str) -> Mapping[str, Any]:
-        return mapping_at(self._server, "resources", side)
-
     def _find_address(self) -> tuple[str, int]:
         """Return the host and port that reach the primary, and as few other pods as possible."""
         services = [item for item in self.services if self.reaches_primary(item) and self.serves_clients(item)]
         if not services:
             return self.primary.name, self.client_port
-        service = min(services, key=lambda item: sum(map((item.selector or LabelSelector()).matches, self.pod_labels)))
+        service = min(services, key=self.count_selected)
         ports = (port.port for port in service.ports if self.resolve_port(port.target_port) == self.client_port)
         return service.name, self.client_port if service.headless else next(ports, self.client_port)
 

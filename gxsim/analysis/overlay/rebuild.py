@@ -50,6 +50,7 @@ from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.node_pool import find_pool
 from gxsim.model.k8s.status_reports import Trouble
 from gxsim.model.spec.model import Model
+from gxsim.util.nested_fields import field_at
 from gxsim.util.units import counted
 
 Key = tuple[str, str, str]  # kind, namespace, name
@@ -306,14 +307,8 @@ def _find_manually_scaled(before: Sequence[Document], after: Sequence[Document])
     An applied manifest does not count, because it adds a document.
     """
     pairs = ((old.value, new.value) for old, new in zip(before, after, strict=False) if old is not new)
-    scaled = ((old, new) for old, new in pairs if len(before) == len(after) and _replicas(old) != _replicas(new))
-    return {_key(new) for old, new in scaled if _key(old) == _key(new)}
-
-
-def _replicas(value: object) -> object:
-    """Return ``spec.replicas`` of the manifest *value*, or None if it has none."""
-    spec = value.get("spec") if isinstance(value, dict) else None
-    return spec.get("replicas") if isinstance(spec, dict) else None
+    edited = ((old, new) for old, new in pairs if len(before) == len(after) and _key(old) == _key(new))
+    return {_key(new) for old, new in edited if field_at(old, "spec", "replicas") != field_at(new, "spec", "replicas")}
 
 
 def _key(value: object) -> Key:

@@ -9,7 +9,7 @@ import numpy as np
 from gxsim.analysis.placement.place import Placed
 from gxsim.kube.controllers.admission.new_defaults import defaulting_context, is_equal_ignoring_defaults
 from gxsim.kube.controllers.admission.node_name import selects_node
-from gxsim.kube.state import NO_OWNER, PENDING, ClusterState, Owner, pod_top_owners
+from gxsim.kube.state import NO_OWNER, PENDING, ClusterState, pod_top_owners
 from gxsim.loader.apply.inferred_workloads import infer_running_versions
 from gxsim.loader.apply.storage_classes import with_retroactive_default
 from gxsim.loader.case import Case
@@ -196,8 +196,5 @@ def _to_snapshot_pod(state: ClusterState, row: int, pod: Pod | None) -> Pod | No
     if pod is not None:
         return replace(pod, **running)
     owner, template = state.owners[state.pod_owner[row]], state.template_of(row)
-    return Pod(name=state.pod_names[row], template=template, owner=_owner_reference(owner), **running)
-
-
-def _owner_reference(owner: Owner) -> OwnerReference:
-    return OwnerReference(kind=owner.kind, name=owner.name)
+    reference = OwnerReference(kind=owner.kind, name=owner.name)
+    return Pod(name=state.pod_names[row], template=template, owner=reference, **running)

@@ -8,7 +8,6 @@ import math
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
-from enum import Enum
 from functools import cached_property, reduce
 from itertools import chain
 from typing import NamedTuple
@@ -81,43 +80,15 @@ from gxsim.util.sentences import Sentence
 from gxsim.util.units import human_duration, listed
 
 
-class Weakness(Enum):
-    """A fault of design behind a root cause, which the reason of the simulated outage does not show."""
-
-    BACKUP_ON_DISK = "backup on same disk"
-    ONE_MEMBER = "no client failover"
-    HANGING_CONNECTIONS = "connections hang"
-    CONTROL_PLANE = "control plane is not redundant"
-    STATIC_DNS = "public DNS has no failover"
-    ONE_ENTRY_NODE = "users enter at one node"
-    SLOW_REROUTING = "traffic is rerouted late"
-    # These need no simulation, so they are known for a failure that was only screened.
-    SINGLE_REPLICA = "single replica"
-    SHARED_NODE = "its replicas share a node"
-    SHARED_ZONE = "its replicas share a zone"
-
-
 class Choice(NamedTuple):
-    """The *proposal* that ends a root cause, and the *kind* of remedy that it is, which other causes can share.
-
-    *weakness* is the evidence for it, where that is not the reason of the outage.
-    """
+    """The *proposal* that ends a root cause, and the *kind* of remedy that it is, which other causes can share."""
 
     kind: Remedy
     proposal: Proposal
-    weakness: Weakness | None = None
 
 
 MIRROR_HINT = Sentence("If your nodes pull it from a mirror, add ", ADD_MIRROR)
 FAILOVER_DELAY = "role.failover.delay"  # the field of a profile
-BY_WEAKNESS = {
-    Weakness.BACKUP_ON_DISK: Remedy.OFF_DISK_BACKUP,
-    Weakness.HANGING_CONNECTIONS: Remedy.KEEPALIVE,
-    Weakness.CONTROL_PLANE: Remedy.CONTROL_PLANE,
-    Weakness.STATIC_DNS: Remedy.DNS_HEALTH_CHECKS,
-    Weakness.ONE_ENTRY_NODE: Remedy.LOAD_BALANCER,
-    Weakness.SLOW_REROUTING: Remedy.FASTER_REROUTING,
-}
 BY_COPY = {
     Copy.NONE: Remedy.BACKUP,
     Copy.UNDECLARED: Remedy.DECLARE_COPIES,
@@ -209,8 +180,8 @@ class RemedyChooser:
     def choose(self, cause: RootCause) -> Choice:
         """Return what ends *cause*, or what decides it if it is undecided."""
         impact, codes = cause.lead.impact, set(list_reason_codes(cause.lead.impact.reason))
-        if weakness := self._find_weakness(cause, codes):
-            return Choice(BY_WEAKNESS[weakness], self._propose_for_weakness(weakness, cause), weakness)
+        if remedy := self._find_design_remedy(cause, codes):
+            return Choice(remedy, self._propose_design_change(remedy, cause))
         remedy = self._find_plain_remedy(cause, codes)
         if remedy is Remedy.DECLARE_START and (start := cause.worst.unknown_start):
             return Choice(remedy, Proposal.from_text(start.fix, start.workload))
@@ -295,19 +266,19 @@ class RemedyChooser:
             return None
         return with_owner_scaled(Proposal(Remedy.SECOND_STANDBY, workload.key, {"members": "3"}), workload, 3)
 
-    def _propose_for_weakness(self, weakness: Weakness, cause: RootCause) -> Proposal:
-        if weakness is Weakness.CONTROL_PLANE:
+    def _propose_design_change(self, remedy: Remedy, cause: RootCause) -> Proposal:
+        if remedy is Remedy.CONTROL_PLANE:
             is_zonal = self._event.is_zonal if self._event else cause.failure is Disruption.ZONE
             if is_zonal or self._event is None:
                 return propose_control_plane(is_zonal=is_zonal, state=self._state)
             members = set(control_plane_roles(self._state, self._case.model).api_servers)
             failed = members.intersection(self._event.nodes)
             return propose_control_plane(size=choose_control_plane_size(len(members), len(failed)))
-        if weakness is Weakness.STATIC_DNS:
+        if remedy is Remedy.DNS_HEALTH_CHECKS:
             return propose_dns_checks(cause.object.name, self._case.model)
-        if weakness is Weakness.SLOW_REROUTING and (shorter_ttl := propose_shorter_ttl(self._case.model)):
+        if remedy is Remedy.FASTER_REROUTING and (shorter_ttl := propose_shorter_ttl(self._case.model)):
             return shorter_ttl.or_else(Proposal(Remedy.FASTER_CHECKS))
-        return Proposal(BY_WEAKNESS[weakness], cause.object.name if cause.object.kind == ENTRY else str(cause.object))
+        return Proposal(remedy, cause.object.name if cause.object.kind == ENTRY else str(cause.object))
 
     def _find_unschedulable(self, cause: RootCause) -> Unschedulable | None:
         error = find_fit_error(cause.lead.impact.reason)
@@ -321,32 +292,33 @@ class RemedyChooser:
             return None
         return Unschedulable.of_pod(state, pod, error).during(failure)
 
-    def _find_weakness(self, cause: RootCause, codes: set[ReasonCode]) -> Weakness | None:
+    def _find_design_remedy(self, cause: RootCause, codes: set[ReasonCode]) -> Remedy | None:
+        """Return the remedy for a fault of design behind *cause*, which the reason of its outage does not show."""
         impact = cause.lead.impact
         if cause.harm is Harm.DATA_LOSS:
-            return Weakness.BACKUP_ON_DISK if _loses_backup(impact) else None
+            return Remedy.OFF_DISK_BACKUP if _loses_backup(impact) else None
         if cause.harm is Harm.DOWN_NOW:
             return None
         if ReasonCode.CONNECTIONS_HANG in codes:
-            return Weakness.HANGING_CONNECTIONS
+            return Remedy.KEEPALIVE
         if ReasonCode.FAILOVER_WAITS_FOR_API in codes:
-            return Weakness.CONTROL_PLANE
+            return Remedy.CONTROL_PLANE
         failure = self._event or find_worst_failure(self._state, cause)
         if impact.dependency and waits_for_control_plane(impact, self._points, failure.nodes):
-            return Weakness.CONTROL_PLANE
+            return Remedy.CONTROL_PLANE
         if cause.object.kind == ENTRY:
-            return _find_entry_weakness(cause.object.name, self._case)
+            return _find_entry_remedy(cause.object.name, self._case)
         is_control_plane = cause.application == CONTROL_PLANE_APPLICATION and cause.harm is Harm.OUTAGE
         is_long = cause.failure is not None and impact.is_down and not is_election(impact)
         lacks_node = is_long or impact.downtime_s in (None, math.inf)
-        return Weakness.CONTROL_PLANE if is_control_plane and lacks_node else None
+        return Remedy.CONTROL_PLANE if is_control_plane and lacks_node else None
 
     def _find_plain_remedy(self, cause: RootCause, codes: set[ReasonCode]) -> Remedy | None:
         """Return the remedy of *cause* if it does not depend on the pods and settings of a workload."""
         impact = cause.lead.impact
         if cause.harm is Harm.DATA_LOSS:
             is_misplaced = impact.effect is Effect.STARTS_EMPTY and self._has_misplaced_data(cause)
-            return Remedy.DATA_MOUNT if is_misplaced else choose_for_data_loss(impact)
+            return Remedy.DATA_MOUNT if is_misplaced else _choose_for_data_loss(impact)
         if cause.harm is Harm.DOWN_NOW:
             return Remedy.ALLOW_TRAFFIC if codes & DENIES_TRAFFIC else Remedy.UNKNOWN
         if cause.application == CONTROL_PLANE_APPLICATION and cause.harm is Harm.OUTAGE:
@@ -379,8 +351,6 @@ class RemedyChooser:
                 # No trial follows this decision, so nothing else would find that its second pod needs a node or quota.
                 unblocker = self._get_unblocker(NodeDisruption.FAILURE)
                 choice = choice._replace(proposal=unblocker.complete(replace(for_pods, replicas=2)))
-            if not (cause.lead.impact.reason or choice.weakness):
-                choice = choice._replace(weakness=_find_placement_weakness(too_few))
             has_one_node = for_pods.has_objection(ObjectionCode.PINNED) or for_pods.remedy is Remedy.SECOND_NODE
             if has_one_node and (unpinned := self._propose_second_node(cause, too_few)):
                 return Choice(Remedy.MATCHING_NODE, unpinned)
@@ -553,21 +523,13 @@ def _spread_over_pools(choice: Choice) -> Choice:
     return choice
 
 
-def _find_placement_weakness(too_few: TooFewPods) -> Weakness:
-    if len(too_few.pods) == 1:
-        return Weakness.SINGLE_REPLICA
-    return Weakness.SHARED_ZONE if too_few.is_zonal else Weakness.SHARED_NODE
-
-
-def choose_for_data_loss(impact: Impact) -> Remedy:
-    """Return what would keep the data that *impact* loses."""
+def _choose_for_data_loss(impact: Impact) -> Remedy:
+    """Return what would keep the data that *impact* loses, unless its backup is lost too."""
     recovery = impact.recovery
     if recovery is None:
         return BY_LOST_FILES.get(impact.effect, Remedy.BACKUP)
     if not impact.is_certain:
         return Remedy.DECLARE_VOLUME
-    if _loses_backup(impact):
-        return Remedy.OFF_DISK_BACKUP
     return BY_COPY.get(recovery.copy, Remedy.FRESHER_COPY)
 
 
@@ -577,12 +539,12 @@ def _loses_backup(impact: Impact) -> bool:
     return bool(recovery and impact.is_certain and recovery.copy is Copy.NONE and recovery.backup)
 
 
-def _find_entry_weakness(population: str, case: Case) -> Weakness:
+def _find_entry_remedy(population: str, case: Case) -> Remedy:
     users = next(users for users in case.model.populations if users.name == population)
     if len(entry_nodes(case.model, case.cluster, users)) > 1:
-        return Weakness.SLOW_REROUTING
+        return Remedy.FASTER_REROUTING
     has_other_node = any(node != users.edge for edge in case.model.edges for node in edge.nodes)
-    return Weakness.STATIC_DNS if has_other_node else Weakness.ONE_ENTRY_NODE
+    return Remedy.DNS_HEALTH_CHECKS if has_other_node else Remedy.LOAD_BALANCER
 
 
 def propose_for_errors(impact: Impact) -> Proposal:
@@ -695,5 +657,4 @@ def classify_proposal(proposal: Proposal) -> Choice:
     if remedy in (Remedy.DECISION, Remedy.NO_KNOWN_FIX, Remedy.THROUGH_OWNER) or is_over_quota:
         codes = {objection.code for objection in proposal.objections}
         remedy = next((kind for code, kind in BY_OBJECTION.items() if code in codes), Remedy.UNKNOWN)
-    uses_one_member = proposal.has_objection(ObjectionCode.ONE_MEMBER)
-    return Choice(remedy.kind, proposal, Weakness.ONE_MEMBER if uses_one_member else None)
+    return Choice(remedy.kind, proposal)

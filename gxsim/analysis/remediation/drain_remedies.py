@@ -95,7 +95,7 @@ def _unblock_pdb(
     if row == NO_OWNER:
         return Proposal.from_text(f"{edit} during the drain: there is no controller to scale")
     owner = state.owners[row]
-    if is_always_blocking(pdb):
+    if pdb.max_unavailable in (0, "0%") or pdb.min_available == "100%":
         text = f"{edit}: it allows no eviction, however many replicas there are"
         if operator or owner.replicas < 2:
             return Proposal.from_text(text)
@@ -316,11 +316,6 @@ def _add_standby_remedy(owner: Owner, extra: int) -> Proposal:
     return Proposal.from_text(
         f"set {controller.kind} {controller.name} to {pods} pods{through} and switch over to the new one"
     )
-
-
-def is_always_blocking(pdb: PodDisruptionBudget) -> bool:
-    """Return True if the PDB allows no eviction of a ready pod, whatever the number of replicas."""
-    return pdb.max_unavailable in (0, "0%") or pdb.min_available == "100%"
 
 
 def _count_extra_replicas(

@@ -174,11 +174,11 @@ def another_node(like: str, fixes: Collection[Shorthand]) -> Shorthand:
     return next(fix for serial in count() if (fix := first._replace(size=serial)) not in fixes)
 
 
-def list_new_nodes(likes: Iterable[str], fixes: Shorthands = ()) -> Shorthands:
-    """Return a fix for a new node like each one that *likes* names, on top of those that *fixes* add."""
+def list_new_nodes(likes: Iterable[str]) -> Shorthands:
+    """Return a fix for a new node like each one that *likes* names."""
     nodes: Shorthands = ()
     for like in likes:
-        nodes += (another_node(like, fixes + nodes),)
+        nodes += (another_node(like, nodes),)
     return nodes
 
 
@@ -210,13 +210,8 @@ def format_fix(fix: Shorthand, ambiguous: Collection[str]) -> str:
     return f"{fix.kind.facts.option}={target.namespace}/{kind}{target.name}{argument}"
 
 
-def format_options(fixes: Iterable[Shorthand], ambiguous: Collection[str]) -> str:
-    """Return the shell-quoted options that apply *fixes*. See ``format_fix``."""
-    return " ".join(str(to_change(fix, ambiguous)) for fix in fixes)
-
-
 def list_fix_changes(fixes: Iterable[Shorthand], cluster: Cluster) -> list[Change]:
-    """Return the options that ``format_options`` prints for *fixes* to *cluster*, so that a trial applies the same."""
+    """Return the options that apply *fixes* to *cluster*, each once."""
     distinct = dict.fromkeys(fixes)
     ambiguous = ambiguous_workloads(cluster, (fix.target.key for fix in distinct))
     return [to_change(fix, ambiguous) for fix in distinct]
@@ -233,6 +228,11 @@ def find_copied_node(change: Change) -> str:
     """Return the name of the node of which *change* adds a copy, or "" for any other change."""
     option, _, name = change.value.partition("=")
     return name if (change.option, option) == (WITH, Remedy.ADD_NODE.facts.option) else ""
+
+
+def list_copied_nodes(changes: Iterable[Change]) -> list[str]:
+    """Return the name of the node that each new node among *changes* copies."""
+    return list(filter(None, map(find_copied_node, changes)))
 
 
 def parse_fixes(texts: str | Sequence[str], cluster: Cluster, namespace: str = "") -> list[Shorthand]:

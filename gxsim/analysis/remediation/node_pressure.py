@@ -21,7 +21,8 @@ from gxsim.kube.kubelet.pressure import DISK_PRESSURE
 from gxsim.kube.kubelet.storage_limits import STORAGE
 from gxsim.kube.scheduler import SchedulerProfile
 from gxsim.kube.scheduler.plugins.taint_toleration import first_untolerated
-from gxsim.kube.state import MEMORY, NO_OWNER, ClusterState, pod_top_owner
+from gxsim.kube.state import MEMORY, ClusterState
+from gxsim.kube.state.ownership import pod_workload
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.conditions import BY_TAINT, NODE, BadCondition
 from gxsim.model.k8s.fit_error import Constraint, FitError
@@ -84,7 +85,7 @@ def propose_higher_request(
 ) -> Proposal:
     """Return the memory request that covers *overrun*, and what must move first if the pod would then fit nowhere."""
     pod, name = overrun.pod, overrun.workload
-    node, row = int(state.pod_node[pod]), pod_top_owner(state, pod)
+    node = int(state.pod_node[pod])
     request_mib = ceil(overrun.used_bytes / MIB / REQUEST_STEP_MIB) * REQUEST_STEP_MIB
     details = {"node": state.nodes[node].name, "request": f"{request_mib}Mi"}
     template = state.template_of(pod)
@@ -97,7 +98,7 @@ def propose_higher_request(
         hint = f"To make room, {neighbour}" if neighbour else ""
         return Proposal(Remedy.MOVE_THEN_REQUEST, name, details, hint=hint)
     proposal = Proposal(Remedy.REQUEST_USAGE, name, details)
-    workload = None if row == NO_OWNER else state.owners[row].workload
+    workload = pod_workload(state, pod)
     if workload is None or check_replaceable(state, pod, workload) or len(template.containers) > 1:
         return proposal
     container = template.containers[0]

@@ -4,7 +4,7 @@ This is the source of every fix in ``check``, ``diff``, ``whatif``, ``headroom``
 spreads, moves or resizes a workload, or adds a node.
 """
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection
 from dataclasses import replace
 from math import ceil, isfinite
 
@@ -14,7 +14,6 @@ from gxsim.analysis.base.change import Change
 from gxsim.analysis.fit.displaced_pods import rescheduling_blocker
 from gxsim.analysis.placement.memory_pressure import find_worst_overrun
 from gxsim.analysis.placement.new_node import NewNodePredictor
-from gxsim.analysis.remediation.actions import choose_action, describe_grounds, is_left_to_owner
 from gxsim.analysis.remediation.causes import (
     BlockingPdb,
     Cause,
@@ -37,7 +36,7 @@ from gxsim.analysis.remediation.changes import (
     scale_to,
     set_field,
 )
-from gxsim.analysis.remediation.decisions import find_grounds
+from gxsim.analysis.remediation.decisions import choose_action, describe_grounds, find_grounds, is_left_to_owner
 from gxsim.analysis.remediation.fixes import (
     DNS_CHECK_INTERVAL_S,
     TOLERATION_S,
@@ -95,7 +94,7 @@ from gxsim.kube.state import (
     pod_workload_key,
     pod_workload_kind,
 )
-from gxsim.kube.state.ownership import active_pods_of, owners_with_key
+from gxsim.kube.state.ownership import active_pods_of, owners_with_key, pod_workload
 from gxsim.kube.state.usage import PodUsage
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.catalogue.lookup import find_software, guess_datastore
@@ -153,8 +152,8 @@ def propose_fix(cause: Cause, state: ClusterState, model: Model) -> Proposal:
             is_limited = _may_reach_memory_limit(state, model, workload)
             return Proposal(Remedy.MEMORY_LIMIT if is_limited else Remedy.MEMORY_REQUEST, workload.key)
         case Shortage():
-            pod = _find_pod(state, cause.workload) if cause.workload else None
-            return _relieve(cause, can_scale=pod is not None and not check_growth(state, pod))
+            pods = _list_pods(state, cause.workload) if cause.workload else []
+            return _relieve(cause, can_scale=bool(pods) and not check_growth(state, pods[0]))
         case RolloutDowntime():
             return _shorten_rollout(cause.workload, state)
         case BlockingPdb():
@@ -171,8 +170,7 @@ def propose_for_target(cause: Cause, state: ClusterState, model: Model, excess_s
     if not isinstance(cause, TooFewPods):
         return proposal
     pod = cause.failed[0]
-    row = pod_top_owner(state, pod)
-    workload = None if row == NO_OWNER else state.owners[row].workload
+    workload = pod_workload(state, pod)
     if workload is None:
         return proposal
     if adds_replica(proposal.fixes) and needs_confirmation(state.cluster, workload):
@@ -191,8 +189,7 @@ def propose_for_target(cause: Cause, state: ClusterState, model: Model, excess_s
 
 def propose_pdb(state: ClusterState, model: Model, pod: int) -> Proposal | None:
     """Return a PDB for the workload of *pod*, whose replicas a drain evicts all at once. None if that is unsafe."""
-    row = pod_top_owner(state, pod)
-    workload = None if row == NO_OWNER else state.owners[row].workload
+    workload = pod_workload(state, pod)
     if workload is None or check_replaceable(state, pod, workload) or check_spread(state, workload):
         return None
     fixes = (Shorthand(Remedy.PDB, target_of(workload)),)
@@ -274,10 +271,8 @@ def propose_for_overload(cause: Shortage, saturation: float | None = None) -> Pr
     max_replicas = cause.hpa.max_replicas if cause.hpa else replicas
     proposal = _relieve(cause, can_scale=max_replicas > 1)
     if proposal.remedy is Remedy.MAX_REPLICAS and cause.hpa and saturation and isfinite(saturation):
-        hpa, maximum = (
-            ObjectRef(HPA, cause.object.namespace, cause.hpa.name),
-            list_maximums(max_replicas, saturation)[0],
-        )
+        hpa = ObjectRef(HPA, cause.object.namespace, cause.hpa.name)
+        maximum = list_maximums(max_replicas, saturation)[0]
         change = ValueChange(hpa, "maxReplicas", str(max_replicas), str(maximum))
         return Proposal(Remedy.CHANGE, proposal.name, changes=(change,), edits=list_edits([change]))
     return proposal
@@ -313,7 +308,7 @@ def list_maximums(replicas: int, saturation: float) -> list[int]:
 def _add_redundancy(cause: TooFewPods, state: ClusterState, model: Model) -> Proposal:
     pod = cause.failed[0]
     name, row = pod_workload_key(state, pod), pod_top_owner(state, pod)
-    workload = None if row == NO_OWNER else state.owners[row].workload
+    workload = pod_workload(state, pod)
     if cause.is_quorum and cause.is_zonal and len(cause.pods) > 2 and lacks_third_zone(state):
         # Four members can spare only one.
         sites = "a third and a fourth zone or site" if len(cause.pods) == 4 else THIRD_SITE
@@ -335,7 +330,7 @@ def _add_redundancy(cause: TooFewPods, state: ClusterState, model: Model) -> Pro
     if objection := check_spread(state, workload):
         return _decision(state, name, workload, objection)
     if cause.is_quorum and len(cause.failed) == 1:  # no member is spare, wherever it runs
-        if _count_ready(state, [row]) < state.owners[row].replicas:
+        if _count_ready(state, row) < state.owners[row].replicas:
             return Proposal(Remedy.REPAIR_PODS, name)
         if group := _find_depleted_quorum(state, model, pod):
             return Proposal(Remedy.RESTORE_MEMBERS, group)
@@ -349,7 +344,7 @@ def _add_redundancy(cause: TooFewPods, state: ClusterState, model: Model) -> Pro
     gets_node = cause.gets_node or _can_spread_to_new_node(state, workload, is_zonal=cause.is_zonal)
     if not gets_node and (confinement := _find_confinement(state, workload, is_zonal=cause.is_zonal)):
         return confinement
-    for fixes in list_redundancy_fixes(cause, target_of(workload), workload, state, model):
+    for fixes in list_redundancy_fixes(cause, workload, state):
         objection = check_fixes(state, model, fixes, pod)
         if objection is None:
             if cause.is_drained_in_turn and not pdbs_for_labels(state, workload.namespace, workload.template.labels):
@@ -417,7 +412,7 @@ def _find_depleted_quorum(state: ClusterState, model: Model, pod: int) -> str:
 def _explain_only_pod(state: ClusterState, name: str, row: int) -> Proposal:
     """Return the fix for the owner in *row*, which has several replicas although clients reach only one pod."""
     owner, pods = state.owners[row], active_pods_of(state, row)
-    if _count_ready(state, [row]) > 1:
+    if _count_ready(state, row) > 1:
         return _decision(state, name, owner.workload, Objection(ObjectionCode.ONE_PRIMARY))
     if (state.pod_node[pods] == PENDING).any():
         return Proposal(Remedy.SCHEDULE_PODS, name)
@@ -439,8 +434,7 @@ def _with_other_members(proposal: Proposal, workload: Workload, state: ClusterSt
 
 def _with_eviction(proposal: Proposal, pod: int, state: ClusterState, model: Model) -> Proposal:
     """Add to *proposal* a limit on the toleration that keeps *pod* on its failed node, if that is safe."""
-    row = pod_top_owner(state, pod)
-    workload = None if row == NO_OWNER else state.owners[row].workload
+    workload = pod_workload(state, pod)
     if workload is None or workload.kind == "StatefulSet" or isfinite(find_toleration_s(workload.template)):
         return proposal  # a StatefulSet waits for its old pod anyway
     fixes = (Shorthand(Remedy.FASTER_EVICTION, target_of(workload)),)
@@ -464,15 +458,15 @@ def _with_volume_node(proposal: Proposal, cause: TooFewPods, state: ClusterState
     return replace(proposal, then=(step,), remains=STAYS_ATTACHED) if step.like else proposal
 
 
-def _find_owner_rows(state: ClusterState, workload: Workload) -> list[int]:
-    """Return the owner rows of the top-level *workload*."""
-    return [row for row in owners_with_key(state, workload.key) if state.owners[row].kind == workload.kind]
+def _list_pods(state: ClusterState, workload: Workload) -> list[int]:
+    """Return the rows of the active pods of the top-level *workload*."""
+    rows = [row for row in owners_with_key(state, workload.key) if state.owners[row].kind == workload.kind]
+    return np.flatnonzero(state.pod_active & np.isin(pod_top_owners(state), rows)).tolist()
 
 
-def _count_ready(state: ClusterState, rows: Sequence[int]) -> int:
-    """Count the Ready pods whose top-level owner is in *rows*."""
-    is_ready, top_owners = state.pod_active & state.pod_ready, pod_top_owners(state)
-    return sum(int(np.count_nonzero(is_ready & (top_owners == row))) for row in rows)
+def _count_ready(state: ClusterState, row: int) -> int:
+    """Count the Ready pods whose top-level owner is in *row*."""
+    return int(np.count_nonzero(state.pod_active & state.pod_ready & (pod_top_owners(state) == row)))
 
 
 def _change(state: ClusterState, workload: Workload, fixes: Shorthands) -> Proposal:
@@ -521,12 +515,6 @@ def _may_reach_memory_limit(state: ClusterState, model: Model, workload: Workloa
     if usage is None or find_usage(model.usage, workload.namespace, workload.name):
         return any("memory" in container.limits for container in workload.template.containers)
     return any(peak.peak_bytes >= peak.limit_bytes for peak in find_memory_peaks(usage, workload.template).values())
-
-
-def _find_pod(state: ClusterState, workload: Workload) -> int | None:
-    """Return the row of a pod of *workload*, or None if it has none."""
-    rows = _find_owner_rows(state, workload)
-    return next(iter(np.flatnonzero(state.pod_active & np.isin(pod_top_owners(state), rows)).tolist()), None)
 
 
 def _relieve(cause: Shortage, *, can_scale: bool) -> Proposal:
@@ -582,11 +570,11 @@ def _add_capacity(cause: Shortage, workload: Workload, *, can_scale: bool) -> Pr
 
 def _list_objections(state: ClusterState, workload: Workload) -> list[Objection]:
     """Return the reasons against one more pod of *workload*."""
-    pod = _find_pod(state, workload)
-    if pod is None:
+    pods = _list_pods(state, workload)
+    if not pods:
         return [Objection(ObjectionCode.NO_PODS)]
-    objection = check_replaceable(state, pod, workload)
-    return [objection] if objection else list_replica_objections(state, pod)
+    objection = check_replaceable(state, pods[0], workload)
+    return [objection] if objection else list_replica_objections(state, pods[0])
 
 
 def _shorten_rollout(workload: Workload, state: ClusterState) -> Proposal:
@@ -626,7 +614,7 @@ def _allow_eviction(cause: BlockingPdb, state: ClusterState) -> Proposal:
         changes, conditions = scale_to(state.cluster, workload, replicas), list_start_conditions(workload)
         scaled = Proposal(Remedy.CHANGE, workload.key, changes=changes, conditions=conditions, replicas=replicas)
         return replace(scaled, edits=list_edits(changes)).or_else(relaxing)
-    is_complete = _count_ready(state, _find_owner_rows(state, workload)) >= workload.replicas
+    is_complete = state.pod_ready[_list_pods(state, workload)].sum() >= workload.replicas
     return relaxing or Proposal(
         Remedy.SHARED_PDB if is_complete else Remedy.REPAIR_PODS, workload.key, {"pdb": pdb.name}
     )

@@ -34,7 +34,6 @@ from gxsim.kube.state.columns import ORIGIN_SCHEDULER
 from gxsim.kube.state.lost_disks import find_lost_volumes
 from gxsim.kube.state.volume_nodes import pinning_volumes, volume_nodes
 from gxsim.model.base.table import Joined, Row, Table, TableSchema, TypedCell
-from gxsim.model.k8s.cluster import Volume
 from gxsim.model.spec.fault import Fault, FaultSelector
 from gxsim.model.spec.storage import Backup
 from gxsim.simulation.dependencies.endpoints import series_since
@@ -122,30 +121,22 @@ def recovery_actions_table(
     """
     incident = {subject: stranded for subject in subjects if (stranded := _find_stranded(before, subject))}
     first_s = next((stranded.marked_s for stranded in incident.values()), 0.0)
-    incident = {
-        subject: stranded
-        for subject, stranded in incident.items()
-        if abs(stranded.marked_s - first_s) <= INCIDENT_WINDOW_S
-    }
-    at_s = max((stranded.marked_s for stranded in incident.values()), default=0.0) + OPERATOR_DELAY_S
-    incident = {
-        subject: stranded
-        for subject, stranded in incident.items()
-        if before.downtime_after_s(subject, at_s) > DOWNTIME_NOISE_S
-    }
-    if not incident:
+    subjects = [subject for subject in incident if abs(incident[subject].marked_s - first_s) <= INCIDENT_WINDOW_S]
+    at_s = max((incident[subject].marked_s for subject in subjects), default=0.0) + OPERATOR_DELAY_S
+    subjects = [subject for subject in subjects if before.downtime_after_s(subject, at_s) > DOWNTIME_NOISE_S]
+    if not subjects:
         return RECOVERY_ACTIONS.build(())
-    start, rows = start_of(), {subject: list[RecoveryActionRow]() for subject in incident}
+    start, rows = start_of(), {subject: list[RecoveryActionRow]() for subject in subjects}
 
-    def is_applicable(action: str, subject: OutageSubject, stranded: StrandedPods) -> bool:
+    def is_applicable(action: str, subject: OutageSubject) -> bool:
         """Return True if *action* is safe. A restore is the last resort, and needs a PVC."""
-        if action == RESTORE and (
-            _best_action(rows[subject]) or not any(_pvc_names(before.state, pod) for pod in stranded.pods)
-        ):
+        pods = incident[subject].pods
+        has_pvc = any(before.state.template_of(pod).persistent_claims for pod in pods)
+        if action == RESTORE and (_best_action(rows[subject]) or not has_pvc):
             return False
-        if action == TAINT and _erases_other_data(before, stranded.pods, at_s):
+        if action == TAINT and _erases_other_data(before, pods, at_s):
             return False
-        return not check_recovery(before, stranded.pods, at_s, deletes_data=action == RESTORE)
+        return not check_recovery(before, pods, at_s, deletes_data=action == RESTORE)
 
     def simulate(action: str, targets: Mapping[OutageSubject, StrandedPods]) -> dict[OutageSubject, RecoveryActionRow]:
         """Apply *action* to all *targets* in one run, and return the table row of each."""
@@ -156,14 +147,15 @@ def recovery_actions_table(
         results = {}
         for subject, stranded in targets.items():
             backup = _slowest_backup(before, stranded) if action == RESTORE else None
-            risks = _risks(action, backup, is_lost=_is_data_destroyed(before.state, stranded))
+            risks = _risks(action, backup, is_lost=all(find_lost_volumes(before.state, pod) for pod in stranded.pods))
             if names := _list_erased(action, before, _merge_pods(targets) if action == TAINT else stranded.pods, at_s):
                 risks += (f"it deletes the emptyDir data of {listed(names, 2)}",)
-            warnings = (*risks, *_manual_steps(action, before.state, stranded), *worse)
-            misfit = (
-                _find_misfit(start, after, subject, stranded) if after.downtime_after_s(subject, at_s) == inf else None
-            )
+            if action == RESTORE and any(
+                pod_workload_kind(before.state, pod) != "StatefulSet" for pod in stranded.pods
+            ):
+                risks += ("reapply the PVC manifests once the old PVCs are deleted",)
             left_s, left_with_action_s = before.downtime_after_s(subject, at_s), after.downtime_after_s(subject, at_s)
+            misfit = _find_misfit(start, after, subject, stranded) if left_with_action_s == inf else None
             results[subject] = RecoveryActionRow(
                 object=subject.name,
                 kind=subject.kind,
@@ -176,14 +168,12 @@ def recovery_actions_table(
                 restore_s=max(backup.restore_s) if backup else None,
                 is_best=False,
                 commands=_build_script(action, before, stranded.pods, at_s),
-                risk=Risks(warnings, "; ", misfit),
+                risk=Risks((*risks, *worse), "; ", misfit),
             )
         return results
 
     for action in (TAINT, FORCE, RESTORE):
-        targets = {
-            subject: stranded for subject, stranded in incident.items() if is_applicable(action, subject, stranded)
-        }
+        targets = {subject: incident[subject] for subject in subjects if is_applicable(action, subject)}
         if not targets:
             continue
         tried = simulate(action, targets)
@@ -305,11 +295,6 @@ def _slowest_backup(outages: RunSubjects, stranded: StrandedPods) -> Backup | No
     return max(filter(None, backups), key=lambda backup: backup.restore_s[1], default=None)
 
 
-def _is_data_destroyed(state: ClusterState, stranded: StrandedPods) -> bool:
-    """Return True if every one of the pods has lost a volume with its disk."""
-    return all(find_lost_volumes(state, pod) for pod in stranded.pods)
-
-
 def _risks(action: str, backup: Backup | None, *, is_lost: bool) -> tuple[str, ...]:
     """Return the warnings for *action*. With a *backup*, the first one states how much data may be lost.
 
@@ -335,26 +320,8 @@ def _erases_other_data(run: RunSubjects, stranded: Mapping[int, int], at_s: floa
     return would_lose_data(run.state, others)
 
 
-def _manual_steps(action: str, state: ClusterState, stranded: StrandedPods) -> Iterator[str]:
-    """Yield the manual steps that the commands of a restore do not cover."""
-    if action == RESTORE and any(pod_workload_kind(state, pod) != "StatefulSet" for pod in stranded.pods):
-        yield "reapply the PVC manifests once the old PVCs are deleted"
-
-
 def _node_names(state: ClusterState, pods: Mapping[int, int]) -> list[str]:
     return [state.nodes[node].name for node in sorted(set(pods.values()))]
-
-
-def _pvc_names(state: ClusterState, pod: int) -> tuple[str, ...]:
-    return state.template_of(pod).persistent_claims
-
-
-def _volumes(state: ClusterState, pod: int) -> list[Volume | None]:
-    """Return the PV of each PVC of the pod, or None for those that the input lacks."""
-    namespace = state.template_of(pod).namespace
-    claims = (state.storage.claims.get(f"{namespace}/{name}") for name in _pvc_names(state, pod))
-    input_volumes = {volume.name: volume for volume in state.cluster.volumes if not volume.is_new}
-    return [input_volumes.get(claim.volume) if claim else None for claim in claims]
 
 
 def _taint_fault(before: RunSubjects, node: int, at_s: float) -> Fault:
@@ -393,11 +360,14 @@ def _action_faults(action: str, before: RunSubjects, pods: Mapping[int, int], at
 
 def _retain_commands(state: ClusterState, pods: Mapping[int, int]) -> Iterator[str]:
     """Yield the commands that keep the PVs of *pods* when their PVCs are deleted."""
-    for pod in pods:
-        kubectl = ["kubectl", "-n", state.template_of(pod).namespace]
-        for claim, volume in zip(_pvc_names(state, pod), _volumes(state, pod), strict=True):
+    input_volumes = {volume.name: volume for volume in state.cluster.volumes if not volume.is_new}
+    for template in map(state.template_of, pods):
+        kubectl = ["kubectl", "-n", template.namespace]
+        for name in template.persistent_claims:
+            claim = state.storage.claims.get(f"{template.namespace}/{name}")
+            volume = input_volumes.get(claim.volume) if claim else None
             if volume is None:
-                lookup = shlex.join([*kubectl, "get", "pvc", claim, "-o", "jsonpath={.spec.volumeName}"])
+                lookup = shlex.join([*kubectl, "get", "pvc", name, "-o", "jsonpath={.spec.volumeName}"])
                 yield f"{lookup} | xargs kubectl patch pv -p {shlex.quote(RETAIN)}"
             elif volume.reclaim_policy != "Retain":
                 yield shlex.join(["kubectl", "patch", "pv", volume.name, "-p", RETAIN])
@@ -410,7 +380,7 @@ def _commands(action: str, state: ClusterState, pods: Mapping[int, int]) -> Iter
         return
     for pod, node in pods.items():
         template = state.template_of(pod)
-        kubectl, claims = ["kubectl", "-n", template.namespace], _pvc_names(state, pod) if action == RESTORE else ()
+        kubectl, claims = ["kubectl", "-n", template.namespace], template.persistent_claims if action == RESTORE else ()
         if claims:
             yield shlex.join([*kubectl, "delete", "pvc", *claims, "--wait=false"])
         names = [state.pod_names[pod]]

@@ -4,26 +4,22 @@
 """
 
 from gxsim.analysis.remediation.causes import TooFewPods
-from gxsim.analysis.remediation.fixes import Objection, ObjectionCode, Shorthand, Shorthands
+from gxsim.analysis.remediation.fixes import Objection, ObjectionCode, Shorthand, Shorthands, target_of
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.kube.datastores.resolution import index_declared_stores
 from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owner
 from gxsim.kube.state.volume_nodes import pinning_volumes
-from gxsim.loader.scenario.targets import ObjectTarget
 from gxsim.model.k8s.cluster import Workload
 from gxsim.model.spec.model import Model
 
 
-def list_redundancy_fixes(
-    cause: TooFewPods, target: ObjectTarget, workload: Workload, state: ClusterState, model: Model
-) -> list[Shorthands]:
-    """List the fixes of *workload*, which *target* names, that may end *cause*. Some may be unsafe.
+def list_redundancy_fixes(cause: TooFewPods, workload: Workload, state: ClusterState) -> list[Shorthands]:
+    """List the fixes of *workload* that may end *cause*, which must have no obstacle. Some may be unsafe.
 
     A second replica comes first together with a spread constraint, so that the result does not rest on the scheduler's
     ties. There is no spread constraint if the failure spares all pods.
     """
-    if find_redundancy_obstacle(cause, workload, state, model):
-        return []
+    target = target_of(workload)
     spread = Shorthand(Remedy.ZONE_SPREAD if cause.is_zonal else Remedy.SPREAD, target)
     if _lacks_second_replica(cause, workload, state):
         replica = Shorthand(Remedy.REPLICA, target)

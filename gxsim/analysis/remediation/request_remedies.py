@@ -10,7 +10,8 @@ from gxsim.analysis.remediation.safety import check_edit, shared_volumes
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
 from gxsim.kube.kubelet.node_local_data import host_paths
 from gxsim.kube.kubelet.pod_timing import StopSignals
-from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owner
+from gxsim.kube.state import ClusterState
+from gxsim.kube.state.ownership import pod_workload
 from gxsim.kube.state.timeline import Timeline
 from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.k8s.cluster import Workload
@@ -129,8 +130,8 @@ def _check_grace_period(health: Health, endpoints: EndpointHistory) -> Iterator[
             finding = f"a grace period of {human_duration(grace_s)}, after which pods are killed mid-request"
             sleep = f"the preStop sleep of {human_duration(sleep_s)} plus " if sleep_s else ""
             remedy = f"raise terminationGracePeriodSeconds above {sleep}the longest request"
-            root = pod_top_owner(state, pod)
-            yield finding, _if_editable([] if root == NO_OWNER else [state.owners[root].workload], remedy)
+            workload = pod_workload(state, pod)
+            yield finding, _if_editable([workload] if workload else [], remedy)
             return
 
 

@@ -21,6 +21,7 @@ from gxsim.analysis.remediation.fixes import (
     ObjectionCode,
     Shorthand,
     replicated_workloads,
+    target_of,
 )
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.second_replica import is_declared_redundant, list_software_objections
@@ -326,11 +327,7 @@ def _is_writable(template: PodTemplate, volume: Mapping[str, Any]) -> bool:
 def _hazards(state: ClusterState, model: Model, fix: Shorthand, pod: int) -> Iterator[Objection | None]:
     """Yield the outcome of each safety check on *fix*: an Objection, or None if the check passes."""
     workload = state.owners[pod_top_owner(state, pod)].workload
-    if fix.target.kind in REPLICATED_KINDS and workload.full_key != (
-        fix.target.kind,
-        fix.target.namespace,
-        fix.target.name,
-    ):
+    if fix.target.kind in REPLICATED_KINDS and fix.target != target_of(workload):
         workload = replicated_workloads(state.cluster).get(fix.target, workload)
     if fix.kind not in (Remedy.ADD_NODE, Remedy.UNCORDON):
         yield check_edit(workload)

@@ -19,11 +19,11 @@ from gxsim.analysis.remediation.changes import list_changes
 from gxsim.analysis.remediation.fixes import Shorthand, Shorthands, target_of
 from gxsim.analysis.remediation.neighbours import find_neighbour
 from gxsim.analysis.remediation.node_pressure import find_pressure, propose_for_condition
-from gxsim.analysis.remediation.outdated_pods import propose_for_outdated_pod
 from gxsim.analysis.remediation.pool_limits import find_refusal_at_limit, is_in_pool, propose_pool_limits
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.safety import (
+    ERASES_DATA,
     check_edit,
     check_ephemeral_data,
     check_fixes,
@@ -31,17 +31,18 @@ from gxsim.analysis.remediation.safety import (
     list_start_conditions,
     shared_volumes,
 )
-from gxsim.analysis.remediation.unbound_claims import propose_for_unbound_claim
 from gxsim.analysis.remediation.usable_nodes import find_usable_nodes, lacks_on_demand_node, list_untolerated_keys
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
 from gxsim.kube.controllers.volume.ephemeral_claims import create_trial_pod
+from gxsim.kube.controllers.workloads.stateful_set import new_stateful_set_pod
 from gxsim.kube.scheduler import DEFAULT_PROFILE, Framework, SchedulerProfile, trial_state
 from gxsim.kube.scheduler.plugins.inter_pod_affinity import InterPodAffinity
 from gxsim.kube.scheduler.plugins.node_ports import ports_conflict
 from gxsim.kube.scheduler.plugins.pod_topology_spread import PodTopologySpread
 from gxsim.kube.scheduler.plugins.taint_toleration import first_untolerated
-from gxsim.kube.state import ClusterState, pod_workload_key, pod_workload_kind
-from gxsim.kube.state.ownership import pods_by_top_owner
+from gxsim.kube.scheduler.volumes import NO_PROVISIONER
+from gxsim.kube.state import PENDING, READY, ClusterState, pod_workload_key, pod_workload_kind
+from gxsim.kube.state.ownership import active_pods_of, pods_by_top_owner
 from gxsim.kube.state.volume_nodes import (
     describe_volume_topology,
     disk_nodes,
@@ -49,11 +50,13 @@ from gxsim.kube.state.volume_nodes import (
     find_pinning_volumes,
     volume_nodes,
 )
+from gxsim.loader.apply.storage_classes import assigns_default_later
 from gxsim.loader.node_pools.membership import is_tainted_control_plane
 from gxsim.loader.nodes.cloned_nodes import new_node_like
+from gxsim.loader.objects.pod_owners import REVISION_LABEL
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.catalogue.startup_taints import STARTUP_TAINTS
-from gxsim.model.k8s.cluster import Volume
+from gxsim.model.k8s.cluster import Claim, Cluster, Volume
 from gxsim.model.k8s.fit_error import INTER_POD_CONSTRAINTS, Constraint, FitError
 from gxsim.model.k8s.names import split_key
 from gxsim.model.k8s.node import Node, is_per_node_label
@@ -102,6 +105,7 @@ WITHOUT_OWN_CAUSE = (  # their sentences do not say what blocks the pod
 )
 
 INTER_POD_RULES = SchedulerProfile(filters=(InterPodAffinity.name, PodTopologySpread.name), scores={})
+MAX_CLASSES = 3
 
 
 def propose_for_unschedulable(cause: Unschedulable, state: ClusterState, model: Model) -> Proposal:
@@ -330,7 +334,8 @@ def _propose_first_node(cause: Unschedulable, state: ClusterState, model: Model,
         return Proposal(Remedy.FAILED_ZONE, name, hint=_point_to_tainted_node(cause, state, model))
     models = {row for row in models if not cause.failure.takes_down(state, new_node_like(state.nodes[row]))}
     if not models:
-        return _propose_other_nodes(state, name, cause.template)
+        remedy = Remedy.ON_DEMAND_NODE if lacks_on_demand_node(state, cause.template) else Remedy.FAILED_SELECTION
+        return Proposal(remedy, name)
     workers = {row for row in models if not is_tainted_control_plane(state.nodes[row], state.cluster)}
     if not workers:
         return _propose_control_plane_node(cause, state)
@@ -367,11 +372,6 @@ def _point_to_tainted_node(cause: Unschedulable, state: ClusterState, model: Mod
                 "If it may use ", NamedNode(state.nodes[row].name), f", tolerate the taint {listed(keys)} instead"
             )
     return ""
-
-
-def _propose_other_nodes(state: ClusterState, name: str, template: PodTemplate) -> Proposal:
-    """Return the fix for pods of *template* whose nodes all match the selector of a failure."""
-    return Proposal(Remedy.ON_DEMAND_NODE if lacks_on_demand_node(state, template) else Remedy.FAILED_SELECTION, name)
 
 
 def propose_new_nodes(cause: Unschedulable, state: ClusterState, like: Node) -> Proposal:
@@ -486,3 +486,62 @@ def _find_daemon_pods(state: ClusterState, nodes: Collection[int]) -> list[int]:
     is_daemon = state.pod_active & np.isin(state.pod_owner, rows)
     pods: list[int] = np.flatnonzero(is_daemon & np.isin(state.pod_node, list(nodes))).tolist()
     return pods
+
+
+def propose_for_unbound_claim(state: ClusterState, template: PodTemplate, name: str) -> Proposal | None:
+    """Return the fix for the first PVC of the workload *name* whose StorageClass is why it has no volume, or None."""
+    claims = (state.storage.claims.get(key) for key in template.claim_keys)
+    unbound = (claim for claim in claims if claim and not claim.bound and not claim.volume)
+    return next(filter(None, (_propose(state.cluster, claim, name) for claim in unbound)), None)
+
+
+def _propose(cluster: Cluster, claim: Claim, name: str) -> Proposal | None:
+    if not (cluster.storage_classes or cluster.has_exported("StorageClass")):
+        return None  # The input does not show which classes exist.
+    names = sorted(known.name for known in cluster.storage_classes if known.provisioner not in NO_PROVISIONER)
+    details = {"pvc": claim.key, "wanted": claim.storage_class or "", "classes": listed(names, MAX_CLASSES, "or")}
+    if claim.storage_class:
+        is_missing = all(known.name != claim.storage_class for known in cluster.storage_classes)
+        details["other"] = f"storageClassName {details['classes']}" if names else "another class"
+        subject = ObjectRef("StorageClass", "", claim.storage_class)
+        return Proposal(Remedy.CREATE_CLASS, name, details, subject=subject) if is_missing else None
+    if claim.storage_class == "":
+        return Proposal(Remedy.STATIC_VOLUME, name, details)
+    if not names:
+        return Proposal(Remedy.FIRST_CLASS, name, details)
+    if claim.uid and assigns_default_later(cluster):
+        return Proposal(Remedy.DEFAULT_CLASS, name, details, subject=ObjectRef("StorageClass", "", names[0]))
+    return Proposal(Remedy.RECREATE_WITH_CLASS if claim.uid else Remedy.NAME_CLASS, name, details)
+
+
+def propose_for_outdated_pod(state: ClusterState, pod: int) -> Proposal | None:
+    """Return the deletion of the unready *pod* if its replacement gets a newer template that is not known to fail."""
+    node, template = int(state.pod_node[pod]), state.template_of(pod)
+    if pod_workload_kind(state, pod) != "StatefulSet" or state.pod_terminating[pod]:
+        return None
+    if node != PENDING and state.node_ready[node] != READY:
+        return None
+    owner, ordinal, name = int(state.pod_owner[pod]), int(state.pod_ordinal[pod]), state.pod_names[pod]
+    others = [other for other in active_pods_of(state, owner).tolist() if other != pod]
+    replacement = new_stateful_set_pod(state, owner, ordinal, others).template
+    revision = replacement.labels.get(REVISION_LABEL)
+    if not state.owners[owner].workload.update_revision or template.labels.get(REVISION_LABEL) in (None, revision):
+        return None
+    updated = [other for other in others if state.template_of(other).labels.get(REVISION_LABEL) == revision]
+    if not state.pod_ready[updated].all():
+        return None
+    trial = trial_state(state)
+    trial.delete(pod)
+    new_pod = create_trial_pod(trial, name, replacement, owner=owner, ordinal=ordinal)
+    if not Framework(trial).decide(new_pod).scheduled:
+        return None
+    erases_data = node != PENDING and check_ephemeral_data(state, pod) is not None
+    return Proposal(
+        Remedy.OUTDATED_POD,
+        pod_workload_key(state, pod),
+        {"pod": name},
+        conditions=list_start_conditions(state.owners[owner].workload),
+        hint=ERASES_DATA if erases_data else "",
+        commands=(kubectl_command("delete", "pod", name, namespace=template.namespace),),
+        is_destructive=erases_data,
+    )

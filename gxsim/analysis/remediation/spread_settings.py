@@ -13,7 +13,8 @@ from gxsim.analysis.remediation.safety import check_replaceable
 from gxsim.analysis.runs.parallel import Nodes
 from gxsim.kube.controllers.volume.ephemeral_claims import create_trial_pod
 from gxsim.kube.scheduler import Decision, Framework, SchedulerProfile
-from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owner
+from gxsim.kube.state import ClusterState
+from gxsim.kube.state.ownership import pod_workload
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.cluster import Workload
 from gxsim.model.k8s.fit_error import Constraint
@@ -59,8 +60,7 @@ def _find_workload_to_edit(state: ClusterState, decision: Decision) -> Workload 
     """Return the workload of a Pending pod if it can be edited, and its blocking spread counts tainted nodes."""
     if decision.fit_error is None or Constraint.TOPOLOGY_SPREAD not in decision.fit_error.constraints:
         return None
-    row = pod_top_owner(state, decision.pod)
-    workload = None if row == NO_OWNER else state.owners[row].workload
+    workload = pod_workload(state, decision.pod)
     if workload is None or check_replaceable(state, decision.pod, workload):
         return None
     return workload if honor_taints_patch(workload) else None

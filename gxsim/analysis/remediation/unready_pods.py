@@ -1,11 +1,10 @@
 """Propose what starts a pod that is on a node but not Ready. Start with ``propose_for_unready``."""
 
 from gxsim.analysis.remediation.causes import Unschedulable
-from gxsim.analysis.remediation.outdated_pods import propose_for_outdated_pod
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.rollout_settings import propose_for_multi_attach
-from gxsim.analysis.remediation.scheduling import propose_for_unschedulable
+from gxsim.analysis.remediation.scheduling import propose_for_outdated_pod, propose_for_unschedulable
 from gxsim.analysis.state.reported_trouble import describe_next_step
 from gxsim.analysis.state.unready_pods import (
     describe_exceeded_limit,
@@ -16,7 +15,7 @@ from gxsim.analysis.state.unready_pods import (
 )
 from gxsim.kube.apiserver.pod_references import ACCOUNT, find_absent_references
 from gxsim.kube.controllers.volume.attach_detach import VolumeHolders
-from gxsim.kube.kubelet.image_pulls import Images, Unpullable
+from gxsim.kube.kubelet.image_pulls import Images
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import NO_OWNER, PENDING, ClusterState, pod_top_owner, pod_workload_key
 from gxsim.kube.state.control_plane import BrokenComponents
@@ -47,7 +46,8 @@ def propose_for_unready(state: ClusterState, case: Case, pod: int, reported: Pod
         return deletion
     reported = reported or find_reported_pod(state, pod)
     if reported is None:
-        image = None if is_pending else _find_unpullable(state, pod)
+        template, node = state.template_of(pod), int(state.pod_node[pod])
+        image = None if is_pending else state.records.read(Images).unpullable(state, template, node)
         return Proposal(Remedy.LOAD_IMAGE, name, {"image": image.image}) if image else None
     if reason := explain_unready(state, reported):
         return _propose_for_reason(reason, state, case, pod, reported)
@@ -56,10 +56,6 @@ def propose_for_unready(state: ClusterState, case: Case, pod: int, reported: Pod
         if VolumeHolders(state, running).take(pod) is not None:
             return propose_for_multi_attach(state.owners[row].workload, len(pods_by_top_owner(state)[row]))
     return _after_dependency(propose_reading_events(reported, name), state, case, pod)
-
-
-def _find_unpullable(state: ClusterState, pod: int) -> Unpullable | None:
-    return state.records.read(Images).unpullable(state, state.template_of(pod), int(state.pod_node[pod]))
 
 
 def propose_for_broken_components(state: ClusterState, case: Case) -> Proposal | None:

@@ -15,13 +15,7 @@ from gxsim.model.k8s.pod import PodTemplate
 
 def find_tolerated_nodes(state: ClusterState, template: PodTemplate) -> set[int]:
     """Return the rows of the nodes whose permanent taints *template* tolerates."""
-    tolerated = set(range(len(state.nodes)))
-    for row, node in enumerate(state.nodes):
-        if node.taints:
-            permanent = [taint for taint in node.taints if is_pool_taint(taint.key)]
-            if first_untolerated(permanent, template.tolerations):
-                tolerated.remove(row)
-    return tolerated
+    return {row for row, node in enumerate(state.nodes) if not (node.taints and list_untolerated_keys(template, node))}
 
 
 def find_usable_nodes(state: ClusterState, template: PodTemplate) -> set[int]:

@@ -4,9 +4,8 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from gxsim.analysis.advice.patch_plan import FixPlan, plan_fixes
+from gxsim.analysis.advice.patch_plan import FixPlan, collect_fixes, plan_fixes
 from gxsim.analysis.advice.whole_plan import join_steps, list_steps, prepare_checker
-from gxsim.analysis.advice.written_fixes import collect_fixes
 from gxsim.analysis.base.fix_table import FIXES, list_fixes
 from gxsim.analysis.base.patch import Patch
 from gxsim.analysis.base.result import CommandResult

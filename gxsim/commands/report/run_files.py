@@ -4,9 +4,8 @@ from collections import ChainMap
 from dataclasses import replace
 
 from gxsim.analysis.advice.advice_tables import AdviceTables
-from gxsim.analysis.advice.patch_plan import plan_fixes
+from gxsim.analysis.advice.patch_plan import collect_fixes, plan_fixes
 from gxsim.analysis.advice.whole_plan import list_steps, prepare_checker
-from gxsim.analysis.advice.written_fixes import collect_fixes
 from gxsim.analysis.base.fix_table import list_fixes
 from gxsim.analysis.outage.impact import IMPACTS
 from gxsim.analysis.scenario.result import Result

@@ -10,6 +10,7 @@ from numpy.typing import NDArray
 from gxsim.kube.state.cluster_state import ClusterState
 from gxsim.kube.state.columns import NO_OWNER
 from gxsim.kube.state.records import LogCursor, SharedGroups
+from gxsim.model.k8s.cluster import Workload
 from gxsim.model.k8s.pod import OwnerReference
 
 
@@ -157,6 +158,12 @@ def owner_name(state: ClusterState, pod: int) -> str:
     """Return the name of the pod's top-level workload, or the pod's own name for a bare pod."""
     owner = pod_top_owner(state, pod)
     return state.pod_names[pod] if owner == NO_OWNER else state.owners[owner].name
+
+
+def pod_workload(state: ClusterState, pod: int) -> Workload | None:
+    """Return the pod's top-level workload, or None if it has none."""
+    owner = pod_top_owner(state, pod)
+    return None if owner == NO_OWNER else state.owners[owner].workload
 
 
 def pod_workload_key(state: ClusterState, pod: int) -> str:

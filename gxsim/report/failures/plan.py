@@ -7,8 +7,7 @@ from gxsim.analysis.base.fix_table import Fix
 from gxsim.analysis.placement.cost import summarise_cost
 from gxsim.analysis.remediation.changes import format_changes
 from gxsim.analysis.remediation.fixes import IMAGE_CONDITION, ZONE_CONDITION
-from gxsim.analysis.remediation.owner_plans import OwnerPlan, split_minor_steps
-from gxsim.analysis.remediation.plan import TOLERATION_CAVEAT, PatchPlan, WorkloadFixes
+from gxsim.analysis.remediation.plan import TOLERATION_CAVEAT, OwnerPlan, PatchPlan, WorkloadFixes, split_minor_steps
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.second_replica import CONFIRM_FLAG, STATELESS_CONDITION
 from gxsim.loader.nodes.prices import format_money

@@ -6,15 +6,13 @@ import pytest
 
 import gxsim
 from gxsim.analysis.advice.adviser import Adviser
-from gxsim.analysis.advice.cause_fixes import fix_root_causes
 from gxsim.analysis.advice.question import Question
 from gxsim.analysis.advice.trial_checks import ClusterChecks, Setback
 from gxsim.analysis.advice.try_fix import TrialBudget
 from gxsim.analysis.base.change import WITH, Change
 from gxsim.analysis.base.fix_table import Effort, Label, list_fixes
 from gxsim.analysis.edits.revisions import apply_changes
-from gxsim.analysis.remediation.actions import choose_action
-from gxsim.analysis.remediation.decisions import Grounds
+from gxsim.analysis.remediation.decisions import Grounds, choose_action
 from gxsim.analysis.remediation.fixes import (
     IMAGE_CONDITION,
     Objection,
@@ -30,7 +28,7 @@ from gxsim.errors import ScenarioError
 from tests.support import builders as k8s
 from tests.support.answers import advises, fix_of, options_of
 from tests.support.cases import operator_clusters as ops
-from tests.support.cases.remedy_clusters import DISKS, NODES, cnpg, load, longhorn_client, store
+from tests.support.cases.remedy_clusters import DISKS, NODES, cnpg, fix_root_causes, load, longhorn_client, store
 from tests.support.paths import ROOT
 
 

@@ -5,10 +5,9 @@ from dataclasses import replace
 import yaml
 
 import gxsim
-from gxsim.analysis.advice.patch_plan import plan_fixes
+from gxsim.analysis.advice.patch_plan import collect_fixes, plan_fixes
 from gxsim.analysis.advice.plan_steps import arrange_steps, with_step_names
 from gxsim.analysis.advice.whole_plan import join_steps
-from gxsim.analysis.advice.written_fixes import collect_fixes
 from gxsim.analysis.base.change import WITH, Change
 from gxsim.analysis.base.fix_table import Effort, Fix, Label, Measure, MeasuredFinding, tabulate_fixes
 from gxsim.analysis.base.stage import MigrationStage, StageFile, StageFileRole

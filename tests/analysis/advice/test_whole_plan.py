@@ -8,10 +8,9 @@ import yaml
 from typer.testing import CliRunner
 
 import gxsim
-from gxsim.analysis.advice.patch_plan import plan_fixes
+from gxsim.analysis.advice.patch_plan import collect_fixes, plan_fixes
 from gxsim.analysis.advice.trial import Trial
 from gxsim.analysis.advice.whole_plan import PlanChecker, join_steps, prepare_checker
-from gxsim.analysis.advice.written_fixes import collect_fixes
 from gxsim.analysis.base.change import WITH, Change
 from gxsim.analysis.base.fix_table import Fix, Label, Measure, MeasuredFinding, TreatedRisk, list_fixes
 from gxsim.analysis.edits.revisions import apply_changes

@@ -5,10 +5,9 @@ from dataclasses import replace
 import pytest
 
 import gxsim
-from gxsim.analysis.advice.patch_plan import plan_fixes
+from gxsim.analysis.advice.patch_plan import collect_fixes, plan_fixes
 from gxsim.analysis.advice.plan_steps import NamedStep
 from gxsim.analysis.advice.whole_plan import WholePlan, prepare_checker
-from gxsim.analysis.advice.written_fixes import collect_fixes
 from gxsim.analysis.base.change import WITH, Change
 from gxsim.analysis.base.fix_table import Effort, Label, list_fixes
 from gxsim.analysis.remediation.fixes import list_fix_changes

@@ -6,7 +6,6 @@ import pytest
 from typer.testing import CliRunner
 
 import gxsim
-from gxsim.analysis.advice.cause_fixes import fix_root_causes
 from gxsim.analysis.advice.trial_checks import BothStores, find_both_stores
 from gxsim.analysis.base.change import WITH, Change
 from gxsim.analysis.base.fix_table import Label
@@ -35,6 +34,7 @@ from tests.support.cases.migrations import (
     old_store,
     write_stages,
 )
+from tests.support.cases.remedy_clusters import fix_root_causes
 
 POSTGRES = "cloudnative-pg"
 DENY_ALL = network_policy("shop/deny", ingress=[], egress=[])

@@ -5,7 +5,7 @@ import re
 import pytest
 
 import gxsim
-from gxsim.analysis.remediation.owner_plans import split_by_owner, split_minor_steps
+from gxsim.analysis.remediation.plan import split_by_owner, split_minor_steps
 from gxsim.commands.failures.survive.report.written_plan import plan_files
 from gxsim.commands.failures.survive.written_plan import write_plan
 from gxsim.report.failures.plan import name_owner

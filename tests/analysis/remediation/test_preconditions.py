@@ -6,8 +6,7 @@ import pytest
 
 import gxsim
 from gxsim.analysis.remediation import remedy_finder
-from gxsim.analysis.remediation.preconditions import LACKS_HARDWARE
-from gxsim.analysis.remediation.remedy_finder import RemedyFinder
+from gxsim.analysis.remediation.remedy_finder import LACKS_HARDWARE, RemedyFinder
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.custom_resources.scaled_workloads import list_remedies

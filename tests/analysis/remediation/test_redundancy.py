@@ -8,10 +8,9 @@ import gxsim
 from gxsim.analysis.remediation.causes import TooFewPods
 from gxsim.analysis.remediation.fixes import ObjectionCode
 from gxsim.analysis.remediation.propose import propose_fix
-from gxsim.analysis.remediation.redundancy import list_redundancy_fixes
+from gxsim.analysis.remediation.redundancy import find_redundancy_obstacle, list_redundancy_fixes
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.kube.state import pod_top_owner
-from gxsim.loader.scenario.targets import ObjectTarget
 from tests.support import builders as b
 
 NODES = [b.node("a", cpu="8", zone="x"), b.node("b", zone="y"), b.node("c", cpu="2", zone="z")]
@@ -27,8 +26,8 @@ def choose(objects, cause, **model):
     placed = gxsim.place([*b.snapshot(*NODES, *objects), b.document("Model", **model)])
     state, model = placed.state, placed.case.model
     workload = state.owners[pod_top_owner(state, 0)].workload
-    target = ObjectTarget(kind=workload.kind, name=workload.name, namespace=workload.namespace)
-    options = list_redundancy_fixes(cause, target, workload, state, model)
+    obstacle = find_redundancy_obstacle(cause, workload, state, model)
+    options = [] if obstacle else list_redundancy_fixes(cause, workload, state)
     proposal = propose_fix(cause, state, model) if cause.failed else None
     return [[fix.kind for fix in fixes] for fixes in options], proposal
 
@@ -77,6 +76,5 @@ def test_a_workload_that_its_hpa_has_scaled_to_one_pod_gets_a_minimum_and_a_spre
     placed = gxsim.place([*NODES, b.deployment("shop/web", 1, cpu="100m"), b.hpa("shop/web", 1)])
     state = placed.state
     workload = replace(state.owners[pod_top_owner(state, 0)].workload, replicas=3)
-    target = ObjectTarget(kind="Deployment", name="web", namespace="shop")
-    [first, _] = list_redundancy_fixes(TooFewPods([0], [0]), target, workload, state, placed.case.model)
+    [first, _] = list_redundancy_fixes(TooFewPods([0], [0]), workload, state)
     assert [fix.kind for fix in first] == [REPLICA, SPREAD]

@@ -3,8 +3,7 @@
 import pytest
 
 import gxsim
-from gxsim.analysis.remediation.actions import ACTIONS, choose_action
-from gxsim.analysis.remediation.decisions import Grounds, find_grounds
+from gxsim.analysis.remediation.decisions import ACTIONS, Grounds, choose_action, find_grounds
 from gxsim.analysis.remediation.fixes import ObjectionCode
 from gxsim.analysis.remediation.second_replica import is_assumed_stateless, list_software_objections
 from gxsim.analysis.runs.runner import SimulationStart

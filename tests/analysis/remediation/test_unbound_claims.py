@@ -4,7 +4,7 @@ import pytest
 
 import gxsim
 from gxsim.analysis.remediation.remedy import Remedy
-from gxsim.analysis.remediation.unbound_claims import propose_for_unbound_claim
+from gxsim.analysis.remediation.scheduling import propose_for_unbound_claim
 from tests.support import builders as b
 
 DEFAULT, BETA = "storageclass.kubernetes.io/is-default-class", "storageclass.beta.kubernetes.io/is-default-class"

@@ -5,9 +5,11 @@ from typing import NamedTuple
 
 import gxsim
 from gxsim.analysis.advice.adviser import Adviser
-from gxsim.analysis.advice.cause_fixes import fix_root_causes
+from gxsim.analysis.advice.failure_trials import FailureTrials
+from gxsim.analysis.advice.risk_fixes import RiskFixes
 from gxsim.analysis.base.fix_table import Label
 from gxsim.analysis.remediation.known_remedies import KnownRemedy
+from gxsim.analysis.targets.risk_records import record_cause
 from gxsim.analysis.targets.root_causes import Harm
 from tests.support import builders as k8s
 from tests.support.cases import operator_clusters as ops
@@ -125,3 +127,10 @@ def worst_downtime_s(case, namespace, nodes="abcd"):
             if impact.object.namespace == namespace and impact.is_downtime:
                 worst_s = max(worst_s, math.inf if impact.is_permanent else impact.downtime_s or 0.0)
     return worst_s
+
+
+def fix_root_causes(assessment, start, budget=None, *, causes):
+    """Return the fixes for the *causes* of *assessment*, in the cluster at *start*."""
+    risks = [record_cause(assessment, cause) for cause in causes]
+    adviser, trials = Adviser(assessment.judge, budget=budget), FailureTrials(assessment, start)
+    return RiskFixes(risks, assessment, adviser, trials, budget).find()

@@ -31,7 +31,6 @@ from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.analysis.inputs.missing_kinds import add_missing_kind_notes
 from gxsim.analysis.placement.reserves import ReserveCheck
 from gxsim.analysis.remediation.fixes import find_copied_node
-from gxsim.analysis.remediation.gains import GAINS, GainRow
 from gxsim.analysis.remediation.outcomes import NODE, ZONE, Outcomes
 from gxsim.analysis.remediation.plan import PatchPlan
 from gxsim.analysis.runs.work_budget import SWEEP_WORK, WorkBudget
@@ -46,8 +45,8 @@ from gxsim.commands.changes.advise.cost_changes import (
 )
 from gxsim.commands.changes.advise.drawbacks import DrawbackRow, tabulate_drawbacks
 from gxsim.commands.changes.advise.fixes import (
+    NOT_READY,
     advise_on_too_few_nodes,
-    advise_on_unready_nodes,
     build_fix,
     list_gain_fixes,
 )
@@ -62,11 +61,13 @@ from gxsim.commands.changes.advise.outage_fixes import OutageAdvice
 from gxsim.commands.changes.advise.request_changes import try_lower_requests
 from gxsim.commands.changes.advise.trials import (
     DISK,
+    GAINS,
     GOALS,
     HARMS,
     NO_ADVICE,
     OUTAGE,
     OVERLOAD,
+    GainRow,
     NoAdvice,
     Recommendation,
     Trial,
@@ -82,6 +83,7 @@ from gxsim.model.base.table import Joined, Table
 from gxsim.model.k8s.names import is_in_namespace
 from gxsim.util.progress import SIMULATE, announce_verdict, step
 from gxsim.util.sentences import Sentence
+from gxsim.util.units import listed
 
 MAX_TRIES = 12
 MAX_DRAIN_ROUNDS = 3  # an upgrade stops at its first blocked node, so a fix may reveal the next
@@ -203,11 +205,10 @@ class Improvements(CommandResult):
     @property
     def harm(self) -> Verdict:
         """AT_RISK if a failure causes an outage or a reserve is missed, and UNKNOWN if a node failure was left out."""
+        goals = {gain.goal for gain in self.gains.records()} | {trial.goal for trial in self.no_advice.records()}
         return derive_verdict(
             is_at_risk=bool(self.outages or self.reserves.missed),
-            has_warnings=bool(self.further_risks)
-            or OUTAGE
-            in {gain.goal for gain in self.gains.records()} | {trial.goal for trial in self.no_advice.records()},
+            has_warnings=bool(self.further_risks) or OUTAGE in goals,
             is_uncertain=self.played_nodes < self.nodes,
         )
 
@@ -328,7 +329,7 @@ def advise(
     if reserves.missed or (on_cost.needs_nodes and not fixes):
         fixes.append(advise_on_too_few_nodes(misses_reserve=bool(reserves.missed)))
     if unready := tuple(node.name for node in state.nodes if not node.ready):
-        fixes.append(advise_on_unready_nodes(unready))
+        fixes.append(Fix(Label.TO_DO, f"Repair or remove {listed(unready)}.", (NOT_READY,)))
     summary = add_missing_kind_notes(summary.with_node_failures(state, namespace), state, interrupts=True)
     return Improvements(
         gains=GAINS.build(gain.row for gain in gains),

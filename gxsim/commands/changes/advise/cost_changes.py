@@ -6,7 +6,7 @@ import shlex
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-from functools import partial
+from functools import cached_property, partial
 from typing import NamedTuple
 
 from gxsim.analysis.base.change import Change
@@ -16,15 +16,20 @@ from gxsim.analysis.capacity.sizing.limit import LOSS, RESERVE, STAYING
 from gxsim.analysis.capacity.sizing.problem import NO_ZONE, SizingProblem
 from gxsim.analysis.capacity.sizing.result import REMOVED, SCHEDULED, Sizing
 from gxsim.analysis.capacity.sizing.verification import SavingsVerifier
+from gxsim.analysis.drain.blockers import LOST_VOTER, LOST_WEBHOOK
+from gxsim.analysis.drain.node_removal import (
+    MAX_SIMULATED_DRAINS,
+    describe_drain_side_effect,
+    describe_removal_caveats,
+    list_drain_obstacles,
+)
 from gxsim.analysis.edits.edits import join_edits, parse_edits
 from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.fit.checker import find_shortage
 from gxsim.analysis.fit.sampling import FailureTolerance
-from gxsim.analysis.inputs.edit import Edit
-from gxsim.analysis.placement.cost import summarise_cost
-from gxsim.analysis.remediation.gains import GainRow
+from gxsim.analysis.inputs.edit import Documents, Edit
+from gxsim.analysis.placement.cost import is_spot_at_list_price, summarise_cost
 from gxsim.analysis.runs.failures import zone_failures
-from gxsim.commands.changes.advise.node_replacement import NodeReplacement
 from gxsim.commands.changes.advise.trials import (
     HARMS,
     NO_GAIN,
@@ -34,19 +39,29 @@ from gxsim.commands.changes.advise.trials import (
     PRICE,
     TRY_LIMIT_HINT,
     UNKNOWN,
+    GainRow,
     NoAdvice,
     Recommendation,
     Trial,
     saving_cells,
 )
-from gxsim.commands.changes.advise.worker_traits import WorkerTraits, collect_worker_traits
-from gxsim.errors import ScenarioError
-from gxsim.kube.state import CPU, MEMORY, PODS, ClusterState
-from gxsim.loader.nodes.machine_types import MachineType, machine_type_of, machine_types
-from gxsim.loader.nodes.prices import format_money
+from gxsim.errors import Argument, ScenarioError
+from gxsim.kube.state import CPU, MEMORY, PODS, ClusterState, pod_workload_key, pod_workload_kind
+from gxsim.loader.files.documents import Document
+from gxsim.loader.node_pools.membership import list_node_requirements
+from gxsim.loader.node_pools.node_sets import find_copied_node
+from gxsim.loader.nodes.cloned_nodes import new_node_like
+from gxsim.loader.nodes.machine_types import TYPE_LABELS, MachineType, machine_type_of, machine_types
+from gxsim.loader.nodes.node_shape import LABEL, split_shape
+from gxsim.loader.nodes.prices import checked_price, format_money
 from gxsim.model.base.table import Joined
-from gxsim.model.k8s.node import Node
+from gxsim.model.k8s.cluster import Cluster
+from gxsim.model.k8s.node import ARCH, HOSTNAME, OS, Node, Taint
+from gxsim.model.k8s.pod import PodTemplate
+from gxsim.model.k8s.selectors import Requirement
+from gxsim.model.k8s.volume_drivers import ZONE
 from gxsim.simulation.raft.control_plane_roles import find_protected_nodes
+from gxsim.simulation.reasons import brief_text
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.units import counted, listed
 
@@ -61,6 +76,8 @@ SIZE_IN_NAME = {
     "digitalocean": r"-.*",
 }
 FEWER_NODES = "fewer nodes"
+MACHINE_LABELS = {HOSTNAME, ZONE, ARCH, f"beta.{ARCH}", *TYPE_LABELS}  # a new node has its own values for these
+DEFAULT_LABELS = {OS: "linux", f"beta.{OS}": "linux"}
 
 
 def worker_nodes(original: Revision) -> list[Node]:
@@ -213,7 +230,7 @@ def _try_removing_nodes(
     for _ in range(tries):
         if not names:
             return
-        description = _describe_removal(names)
+        description = f"remove {counted(len(names), 'node')} ({listed(names, 3)})"
         changes = [Change("remove_node", name) for name in names]
         swap = NodeReplacement(original, original.apply_edits([join_edits(description, parse_edits(changes))]), later)
         yield (trial := _evaluate_replacement(verifier, swap, description, changes, survive=survive, shown=command))
@@ -223,10 +240,6 @@ def _try_removing_nodes(
         drainable = [name for name in names if name not in undrainable]
         names = drainable if drainable != names else names[: len(names) // 2]
         command = ["whatif", *_repeat_option("--remove-node", names)]
-
-
-def _describe_removal(names: Sequence[str]) -> str:
-    return f"remove {counted(len(names), 'node')} ({listed(names, 3)})"
 
 
 def _explain_no_removal(sizing: Sizing) -> str:
@@ -364,3 +377,152 @@ def _evaluate_replacement(
         options=shlex.join(shown[1:]),
     )
     return Recommendation(row, (amount is not None, amount or 0.0), changes=tuple(changes))
+
+
+class NodeReplacement:
+    """A change from the *original* cluster to *changed* that removes the ``old`` nodes and may add ``new`` ones.
+
+    *later* measures the original capacity for pods that are not running now, such as those of CronJobs and HPAs.
+    """
+
+    def __init__(self, original: Revision, changed: Revision, later: FuturePods):
+        self.original, self.changed, self.later = original, changed, later
+        before, after = original.placed.state, changed.placed.state
+        self.old = [node for node in before.nodes if node.name not in after.node_index]
+        self.new = [node for node in after.nodes if node.name not in before.node_index]
+        self.obstacles = list_drain_obstacles(changed.rolled_out)
+        self.blocked = {row.node: row for row in reversed(self.obstacles) if row.blocks}
+
+    @cached_property
+    def changed_later(self) -> FuturePods:
+        """The check of whether future pods, such as those of Jobs and HPA scale-ups, fit after the change."""
+        return FuturePods(self.changed.placed)
+
+    def harms(self) -> Iterator[str]:
+        """Yield a description of each harm that removing the nodes does. Later failures are not considered."""
+        if bare := [pod.key for pod in self.changed.case.removed.pods if pod not in self.original.case.removed.pods]:
+            yield f"it deletes {listed(bare, 2)} (bare pod, not recreated)"
+        if self.new and (names := self._orphaned_daemon_sets()):
+            yield f"the DaemonSet of {listed(names, 2)} has no pod on the new nodes"
+        for node, row in sorted(self.blocked.items()):
+            yield f"the drain of {node} is blocked ({': '.join(filter(None, [row.pod, brief_text(row.why)]))})"
+        yield from (describe_drain_side_effect(row) for row in self.obstacles if not row.blocks)
+
+    def undrainable_nodes(self) -> set[str]:
+        """Return the names of the old nodes whose drain is blocked, or loses a voter or a webhook."""
+        return {*self.blocked, *(row.node for row in self.obstacles if row.cause in (LOST_VOTER, LOST_WEBHOOK))}
+
+    def _orphaned_daemon_sets(self) -> list[str]:
+        """List the DaemonSets that ran on the old nodes and have no pod on the new ones, or on any if none are new."""
+        after = self.changed.placed.state
+        return sorted(_daemon_sets(self.original.placed.state, self.old) - _daemon_sets(after, self.new or after.nodes))
+
+    def caveats(self) -> Iterator[str]:
+        """Yield the preconditions and minor side effects of the change."""
+        if interrupted := [gap.name for gap in self.changed.rolled_out.drain_gaps]:
+            yield f"the drains briefly take down {listed(interrupted, 2)}"
+        if len(self.old) > MAX_SIMULATED_DRAINS:
+            yield "not all side effects of the drains were checked"
+        yield from describe_removal_caveats(self.original.placed.state, {node.name for node in self.old})
+        yield from self.later.caveats(self.changed_later)
+        if names := self._orphaned_daemon_sets():
+            yield f"no node is left for the DaemonSet of {listed(names, 2)}"
+        old_archs, new_archs = ({node.labels.get(ARCH, "") for node in nodes} - {""} for nodes in (self.old, self.new))
+        if new_archs and old_archs - new_archs:
+            yield f"all images must be built for {listed(sorted(new_archs))}"
+        if spot := sum(map(is_spot_at_list_price, self.old)):
+            yield f"the saving may be smaller: {counted(spot, 'Spot node')} counted at the on-demand price"
+
+    def explain_unknown_saving(self) -> str:
+        """Explain why the prices of the old and new nodes cannot be compared, and how to correct the input."""
+        old, new = summarise_cost(self.old), summarise_cost(self.new)
+        lacking = []
+        if old.without_price:
+            nodes = listed([node.name for node in self.old if not checked_price(node)], 2)
+            lacking.append(f"the price of {nodes} is unknown (set the Node annotation gxsim/price)")
+        elif old.cost_per_month is None:
+            lacking.append("the removed nodes are priced in several currencies (see the annotation gxsim/price)")
+        if new.without_price:
+            lacking.append("the shape has no price (add price=)")
+        if lacking:
+            return " and ".join(lacking)
+        new_cost, old_cost = (format_money(cost.cost_per_month, cost.currency) for cost in (new, old))
+        costs = f"they cost {new_cost} a month{'' if new.currency else ' (no currency)'} and the workers {old_cost}"
+        if not old.currency:
+            return f"{costs} (no currency); remove {new.currency} from the shape, or add it to the node prices"
+        if new.currency or not (price := checked_price(self.new[0])):
+            return f"{costs}; set the shape's hourly price in {old.currency}: price=…{old.currency}"
+        return f"{costs}; set price={price.per_hour:g}{old.currency} in the shape"
+
+
+def _daemon_sets(state: ClusterState, nodes: Sequence[Node]) -> set[str]:
+    """Return the keys of the DaemonSets that have a pod on any of *nodes*."""
+    rows = {state.node_index[node.name] for node in nodes}
+    pods = (pod for pod in state.pod_active.nonzero()[0].tolist() if state.pod_node[pod] in rows)
+    return {pod_workload_key(state, pod) for pod in pods if pod_workload_kind(state, pod) == "DaemonSet"}
+
+
+class WorkerTraits(NamedTuple):
+    """The ``labels`` and ``taints`` of a set of workers.
+
+    ``differing_keys`` lists the label and taint keys that distinguish them. With any, no one shape replaces them.
+    """
+
+    labels: dict[str, str]
+    taints: tuple[Taint, ...]
+    differing_keys: list[str]
+
+    def add_labels(self, shape: str, nodes: Sequence[Node]) -> str:
+        """Return *shape* plus the workers' labels that it does not set. A clone of one of *nodes* is unchanged."""
+        fields = dict(split_shape(shape))
+        if "like" in fields or find_copied_node(Argument("shape", shape), [node.name for node in nodes]):
+            return shape
+        labels = (f"{LABEL}{key}={value}" for key, value in self.labels.items() if LABEL + key not in fields)
+        return ",".join((shape, *labels))
+
+    def with_taints(self, documents: Documents, old: Sequence[Node]) -> Documents:
+        """Return *documents* with the workers' taints on every Node except the *old* ones.
+
+        A node shape cannot set taints.
+        """
+        names = {node.name for node in old}
+        taints = [{"key": taint.key, "value": taint.value, "effect": taint.effect} for taint in self.taints]
+        return [
+            Document(
+                {**document.value, "spec": {**(document.value.get("spec") or {}), "taints": taints}}, document.file
+            )
+            if taints and document.kind == "Node" and document.value["metadata"]["name"] not in names
+            else document
+            for document in documents
+        ]
+
+
+def collect_worker_traits(workers: Sequence[Node], cluster: Cluster) -> WorkerTraits:
+    """Collect the taints of *workers*, and the most common value of each label that pods of *cluster* refer to."""
+    rules = {
+        rule for template in cluster.templates for rule in _requirements(template) if rule.key not in MACHINE_LABELS
+    }
+    domains = {key for template in cluster.templates for key in _topology_keys(template)} - MACHINE_LABELS
+    keys = sorted(domains | {rule.key for rule in rules})
+    values = {key: Counter(node.labels.get(key) for node in workers) for key in keys}
+    differing = {rule.key for rule in rules if len({rule.matches(node.labels) for node in workers}) > 1}
+    differing |= {key for key in domains if len(values[key]) > 1}
+    taints = Counter(taint for node in workers for taint in set(new_node_like(node).taints))
+    differing |= {taint.key for taint, nodes in taints.items() if nodes < len(workers)}
+    common = ((key, value) for key in keys for value, _ in values[key].most_common(1))
+    labels = {key: value for key, value in common if value is not None and value != DEFAULT_LABELS.get(key)}
+    return WorkerTraits(labels, tuple(sorted(taints)), sorted(differing))
+
+
+def _requirements(template: PodTemplate) -> Iterator[Requirement]:
+    """Yield the node label requirements of *template*, both required and preferred."""
+    yield from list_node_requirements(template)
+    for preference in template.preferred_node_terms:
+        yield from preference.term.expressions
+
+
+def _topology_keys(template: PodTemplate) -> Iterator[str]:
+    """Yield the topology keys of the hard affinity, anti-affinity and spread constraints of *template*."""
+    yield from (term.topology_key for term in (*template.pod_affinity.required, *template.pod_anti_affinity.required))
+    spreads = template.topology_spread_constraints
+    yield from (rule.topology_key for rule in spreads if rule.when_unsatisfiable == "DoNotSchedule")

@@ -5,11 +5,10 @@ from collections.abc import Iterator, Sequence
 from gxsim.analysis.advice.fix_sentences import describe_downtime
 from gxsim.analysis.base.fix_table import Fix, Label, Measure, MeasuredFinding
 from gxsim.analysis.remediation.fixes import NOT_SIMULATED
-from gxsim.analysis.remediation.gains import GAINS, GainRow
-from gxsim.commands.changes.advise.trials import HEADROOM, PRICE, Recommendation
+from gxsim.commands.changes.advise.trials import GAINS, HEADROOM, PRICE, GainRow, Recommendation
 from gxsim.loader.nodes.prices import format_money
 from gxsim.util.sentences import Option, Sentence, gxsim_command
-from gxsim.util.units import counted, listed
+from gxsim.util.units import counted
 
 TOO_FEW_NODES, NOT_READY = "too few nodes", "not ready"  # subjects of fixes, besides the goals and the names of objects
 
@@ -25,11 +24,6 @@ def advise_on_too_few_nodes(*, misses_reserve: bool) -> Fix:
     """Return the action for a cluster that lacks the nodes for a reserve of the Suite, or else for a node failure."""
     command = gxsim_command("size") if misses_reserve else gxsim_command("size", Option("--survive", "node"))
     return Fix(Label.TO_DO, Sentence("Find the nodes to add with ", command, "."), (TOO_FEW_NODES,))
-
-
-def advise_on_unready_nodes(names: Sequence[str]) -> Fix:
-    """Return the action for the nodes *names*, which are not Ready."""
-    return Fix(Label.TO_DO, f"Repair or remove {listed(names)}.", (NOT_READY,))
 
 
 def describe_change(gain: GainRow) -> str:

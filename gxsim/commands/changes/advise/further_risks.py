@@ -77,7 +77,6 @@ def find_drain_risks(cluster: Revision, namespace: str) -> Iterator[FurtherRisk]
     if not has_blocked_drain(cluster.start):
         return
     plan = upgrade(cluster.case, advise=True, namespace=namespace)
-    assert plan.judged is not None
     blockers = [risk for risk in DrainRecords(plan, plan.judged).open if risk.stake.urgency is Urgency.BLOCKS_DRAIN]
     taken = set[Fix]()
     for blocker in blockers:

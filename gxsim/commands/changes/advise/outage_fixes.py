@@ -3,11 +3,13 @@
 import shlex
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
-from functools import cached_property
+from functools import cached_property, partial
 
 from msgspec import structs
 
-from gxsim.analysis.advice.cause_fixes import fix_root_causes
+from gxsim.analysis.advice.adviser import Adviser
+from gxsim.analysis.advice.failure_trials import FailureTrials
+from gxsim.analysis.advice.risk_fixes import RiskFixes
 from gxsim.analysis.advice.try_fix import TrialBudget
 from gxsim.analysis.advice.whole_plan import PlanChecker, WholePlan, list_steps
 from gxsim.analysis.base.change import format_options
@@ -18,12 +20,11 @@ from gxsim.analysis.outage.comparison import DOWNTIME_NOISE_S
 from gxsim.analysis.outage.impact import Impact, is_route
 from gxsim.analysis.outage.simulated_failure import PERMANENT_FAILURE_HORIZON_S
 from gxsim.analysis.remediation.fixes import Objection, ObjectionCode
-from gxsim.analysis.remediation.gains import GainRow
 from gxsim.analysis.remediation.outcomes import NODE
 from gxsim.analysis.remediation.plan import PatchPlan
 from gxsim.analysis.runs.failures import FailureKey
 from gxsim.analysis.targets.assessment import Assessment
-from gxsim.analysis.targets.risk_records import RiskRecord, list_cause_risks, rank_records
+from gxsim.analysis.targets.risk_records import RiskRecord, list_cause_risks, rank_records, record_cause
 from gxsim.analysis.targets.root_causes import Harm, RootCause
 from gxsim.commands.changes.advise.trials import (
     HARMS,
@@ -32,6 +33,7 @@ from gxsim.commands.changes.advise.trials import (
     NOT_TRIED,
     OUTAGE,
     TRY_LIMIT_HINT,
+    GainRow,
     NoAdvice,
     Recommendation,
     Trial,
@@ -71,10 +73,10 @@ class OutageAdvice:
 
     @cached_property
     def fixes(self) -> list[Fix]:
-        before, causes = self.checker.before, map(_get_cause, self._tried)
-        return fix_root_causes(
-            self.assessment, before.start, TrialBudget.unlimited(), causes=causes, sweep=before.sweep
-        )
+        before, assessment, budget = self.checker.before, self.assessment, TrialBudget.unlimited()
+        risks = [record_cause(assessment, _get_cause(risk)) for risk in self._tried]
+        trials = FailureTrials(assessment, before.start, before.sweep)
+        return RiskFixes(risks, assessment, Adviser(assessment.judge, budget=budget), trials, budget).find()
 
     @cached_property
     def whole(self) -> WholePlan:
@@ -85,23 +87,19 @@ class OutageAdvice:
     def background(self) -> frozenset[str]:
         """The names of the background software that failures only pause, and that misses no target."""
         paused = (judgement.impact for judgement in self.assessment.judgements if judgement.impact.is_background)
-        return frozenset(_display_name(impact) for impact in paused if _is_outage(impact)) - self._open
+        return frozenset(_display_name(impact) for impact in paused if _is_outage(impact)).difference(self.victims)
 
     @cached_property
     def settled(self) -> frozenset[str]:
         """The names, other than of background software, whose outages all meet their targets or are accepted."""
         settled = (judgement.impact for judgement in self.assessment.judgements if judgement.is_settled)
         names = frozenset(_display_name(impact) for impact in settled if _is_outage(impact))
-        return names - self._open - self.background
+        return names.difference(self.victims, self.background)
 
     @cached_property
     def victims(self) -> list[str]:
         """The names of all that the ``risks`` affect, most important first."""
         return list(dict.fromkeys(name for risk in self.risks for name in _list_victims(risk)))
-
-    @cached_property
-    def _open(self) -> frozenset[str]:
-        return frozenset(self.victims)
 
     def select_overloads(self, workloads: Collection[str]) -> list[RiskRecord]:
         """Return those of the ``risks`` that are overloads of *workloads*."""
@@ -109,12 +107,12 @@ class OutageAdvice:
             risk for risk in self.risks if _get_cause(risk).harm is Harm.OVERLOAD and str(risk.subject) in workloads
         ]
 
-    def list_trials(self, relieved: Collection[RiskRecord] = ()) -> Iterator[Trial]:
+    def list_trials(self, relieved: Collection[RiskRecord]) -> Iterator[Trial]:
         """Yield a recommendation for each risk that the plan shortens, and the reason for each other outage.
 
         A later step of the plan ends the *relieved* ones.
         """
-        for name in sorted(self.checker.before.sweep.down_now - self._open):
+        for name in sorted(self.checker.before.sweep.down_now.difference(self.victims)):
             if is_in_namespace(name, self.namespace):
                 yield NoAdvice(OUTAGE, verdict=NONE_APPLIES, why="it is already down; repair it first", object=name)
         for rank, risk in enumerate(self.risks):
@@ -132,30 +130,20 @@ class OutageAdvice:
     def _judge(self, risk: RiskRecord, rank: int) -> Trial:
         name, failure = _list_victims(risk)[0], _find_failure(risk)
         lost, fixes = failure.label if failure else "", select_fixes(self.fixes, [risk.key])
+        no_advice = partial(NoAdvice, OUTAGE, object=name, lost=lost)
         if risk not in self._tried:
-            return NoAdvice(OUTAGE, verdict=NOT_TRIED, why=TRY_LIMIT_HINT, object=name, lost=lost)
+            return no_advice(verdict=NOT_TRIED, why=TRY_LIMIT_HINT)
         left_out = dict(self.whole.left_out)
         for fix in fixes:
             if fix in left_out:
-                return NoAdvice(
-                    OUTAGE, verdict=HARMS, why=str(left_out[fix]), object=name, change=str(fix.action), lost=lost
-                )
+                return no_advice(verdict=HARMS, why=str(left_out[fix]), change=str(fix.action))
             if fix.label is Label.NO_FIX and fix.changes:
-                return NoAdvice(
-                    OUTAGE, verdict=HARMS if fix.does_harm else NO_GAIN, why=str(fix), object=name, lost=lost
-                )
+                return no_advice(verdict=HARMS if fix.does_harm else NO_GAIN, why=str(fix))
             if failure and (downtime := _find_downtime(fix, risk)):
                 if self._waits_for_dependency(risk):
-                    return NoAdvice(
-                        OUTAGE,
-                        verdict=NO_GAIN,
-                        why=WAITS_FOR_DEPENDENCY,
-                        object=name,
-                        change=str(fix.action),
-                        lost=lost,
-                    )
+                    return no_advice(verdict=NO_GAIN, why=WAITS_FOR_DEPENDENCY, change=str(fix.action))
                 return self._recommend(risk, fix, downtime, failure, rank)
-        return NoAdvice(OUTAGE, verdict=NONE_APPLIES, why=" ".join(map(str, fixes)), object=name, lost=lost)
+        return no_advice(verdict=NONE_APPLIES, why=" ".join(map(str, fixes)))
 
     def _list_inherited_outages(self, risk: RiskRecord) -> Iterator[tuple[FailureKey, Impact]]:
         """Yield the outages that the object of *risk* still has with the whole plan, through a dependency."""

@@ -8,7 +8,6 @@ from math import isfinite
 from gxsim.analysis.base.fix_table import Fix, Label, list_fixes, select_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.capacity.load.load_result import NOW, format_multiple
-from gxsim.analysis.remediation.gains import GAINS, GainRow
 from gxsim.commands.capacity.forecast.wording.days import describe_day, format_day
 from gxsim.commands.capacity.forecast.wording.steps import name_storage
 from gxsim.commands.changes.advise.advise import Improvements
@@ -25,6 +24,7 @@ from gxsim.commands.changes.advise.outage_fixes import OutageAdvice
 from gxsim.commands.changes.advise.trials import (
     DISK,
     DRAIN,
+    GAINS,
     HEADROOM,
     NO_ADVICE,
     NOT_TRIED,
@@ -32,6 +32,7 @@ from gxsim.commands.changes.advise.trials import (
     OVERLOAD,
     PRICE,
     UNKNOWN,
+    GainRow,
 )
 from gxsim.commands.failures.lose.report.table import ABOUT_LOSSES
 from gxsim.model.base.table import Table
@@ -204,7 +205,8 @@ def _change_grid(gains: Sequence[GainRow]) -> Grid:
     targets: dict[tuple[str, str, str], list[str]] = {}
     for gain in gains:
         change = f"instead, {gain.change}" if gain.goal == PRICE else gain.change  # the best saving has a block
-        targets.setdefault((change, describe_benefit(gain), " ".join(list_conditions(gain))), []).append(_target(gain))
+        target = name_in(gain.workload or gain.object) or "nodes"
+        targets.setdefault((change, describe_benefit(gain), " ".join(list_conditions(gain))), []).append(target)
     rows, notes = [], {}
     for (change, benefit, conditions), names in targets.items():
         rows.append(row(listed(names, 3), change, Cell(benefit, "good")))
@@ -212,10 +214,6 @@ def _change_grid(gains: Sequence[GainRow]) -> Grid:
             notes[rows[-1]] = (RowNote(conditions, column=1),)
     columns = (Heading("For"), Heading("Change"), Heading("Simulated benefit"))
     return Grid(name=GAINS.name, title="Changes by benefit", columns=columns, rows=tuple(rows), notes=notes)
-
-
-def _target(gain: GainRow) -> str:
-    return name_in(gain.workload or gain.object) or "nodes"
 
 
 def _list_findings(result: Improvements) -> Iterator[str]:
@@ -249,7 +247,7 @@ def _list_gaps(result: Improvements) -> Iterator[str]:
     if untried := sum(trial.verdict == NOT_TRIED for trial in result.no_advice.records()):
         subject = f"{counted(untried, 'more change')} might help. To try more than {result.tries}, raise "
         yield Sentence(subject, Option("--tries"), ".")
-    if result.played_nodes < result.nodes or result.played_zones < result.zones:
+    if result.played_nodes < result.nodes:
         zones = f" and {result.played_zones} of {result.zones} zones" if result.zones else ""
         subject = f"Only the failures of {result.played_nodes} of {result.nodes} nodes{zones} were simulated"
         yield Sentence(f"{subject}, so more may go down. To simulate more, raise ", Option("--most"), ".")

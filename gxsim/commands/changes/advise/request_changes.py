@@ -21,7 +21,6 @@ from gxsim.analysis.edits.edits import parse_edits
 from gxsim.analysis.edits.lookup import WORKLOADS
 from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.placement.increments import PodIncrement
-from gxsim.analysis.remediation.gains import GainRow
 from gxsim.analysis.remediation.safety import check_edit
 from gxsim.commands.changes.advise.cost_changes import find_survived_failures
 from gxsim.commands.changes.advise.trials import (
@@ -33,6 +32,7 @@ from gxsim.commands.changes.advise.trials import (
     NOT_VERIFIED,
     TRY_LIMIT_HINT,
     UNKNOWN,
+    GainRow,
     NoAdvice,
     Recommendation,
     Trial,
@@ -76,10 +76,7 @@ def try_lower_requests(
                 change = _describe_requests(workload, resize.requests)
                 yield NoAdvice(HEADROOM, verdict=NOT_TRIED, why=TRY_LIMIT_HINT, object=row.workload, change=change)
             else:
-                caveats = [*_caveats(cluster, decision)]
-                yield _evaluate_requests(
-                    verifier, original, workload, requests=resize.requests, median=median, room=room, caveats=caveats
-                )
+                yield _evaluate_requests(verifier, original, decision, resize.requests, median=median, room=room)
                 tried += 1
 
 
@@ -125,17 +122,17 @@ def _caveats(cluster: Cluster, decision: Resize) -> Iterator[str]:
 def _evaluate_requests(
     verifier: SavingsVerifier,
     original: Revision,
-    workload: Workload,
-    *,
+    decision: Resize,
     requests: Requests,
+    *,
     median: PodIncrement,
     room: tuple[int, int],
-    caveats: list[str],
 ) -> Trial:
-    """Roll out *requests* on *workload*, and recommend them if headroom grows and nothing gets worse.
+    """Roll out *requests* on the workload of *decision*, and recommend them if headroom grows and nothing gets worse.
 
     *room* is the number of *median* pods that fit before the change, now and at N-1.
     """
+    workload, caveats = decision.workload, list(_caveats(original.case.cluster, decision))
     description, assignments = _describe_requests(workload, requests), requests_assignments(workload, requests)
     no_advice = partial(NoAdvice, HEADROOM, object=workload.key, change=description)
     try:

@@ -11,10 +11,9 @@ from gxsim.analysis.capacity.sizing.verification import SavingsVerifier
 from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.targets.suite import Suite
 from gxsim.commands.changes.advise import cost_changes
-from gxsim.commands.changes.advise.cost_changes import FEWER_NODES, try_cost_changes
+from gxsim.commands.changes.advise.cost_changes import FEWER_NODES, collect_worker_traits, try_cost_changes
 from gxsim.commands.changes.advise.report import advise_answer
 from gxsim.commands.changes.advise.trials import Recommendation
-from gxsim.commands.changes.advise.worker_traits import collect_worker_traits
 from tests.support import builders
 from tests.support.cases import remedy_clusters
 from tests.support.cases.remediation import (

@@ -6,10 +6,9 @@ from itertools import groupby
 from math import inf
 
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.drain.blockers import HOST_PATH, LOCAL_DATA, OUT_OF_MEMORY
+from gxsim.analysis.drain.blockers import HOST_PATH, LOCAL_DATA, OUT_OF_MEMORY, TOLERATES_CORDON
 from gxsim.analysis.drain.impacts import find_obstacle_impact
 from gxsim.analysis.drain.node_removal import describe_drain_side_effect, judge_removal
-from gxsim.analysis.drain.returning_pods import TOLERATES_CORDON
 from gxsim.analysis.edits.rollout_result import RolloutInterruption, RolloutResult
 from gxsim.analysis.gaps.gap_notes import is_scheduler_known
 from gxsim.analysis.outage.effects import Effect

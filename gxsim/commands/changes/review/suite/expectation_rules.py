@@ -11,9 +11,9 @@ from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.outage.effects import Effect, Overloaded, Pauses
 from gxsim.analysis.outage.find_impacts import is_race
 from gxsim.analysis.outage.impact import Impact, is_route
+from gxsim.analysis.remediation.effect_remedies import propose_declaration
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.propose import propose_for_target
-from gxsim.analysis.remediation.store_declarations import propose_declaration
 from gxsim.analysis.runs.failures import FailureKey
 from gxsim.analysis.targets.exceptions import RULE_FAILURES
 from gxsim.analysis.targets.judge import Judge, Judgement, Status

@@ -32,8 +32,8 @@ def draw_drains(plan: DrainPlan | UpgradePlan, canvas: Canvas) -> None:
     outages = [] if canvas.is_single_panel else [impact for impact in plan.impacts if impact.is_felt]
     if any(impact.object.kind == ENTRY for impact in outages):  # the users stand for their request paths
         outages = [impact for impact in outages if impact.object.kind != PATH]
-    if judged := plan.judged:
-        outages.sort(key=lambda impact: judged.judge.importance.rank_object(impact.object))
+    importance = plan.judged.judge.importance
+    outages.sort(key=lambda impact: importance.rank_object(impact.object))
     shown = outages[: canvas.max_rows // 3]
     each = math.ceil(len(rows) / (canvas.max_rows - len(shown))) or 1
     groups = [_merge_rows(rows[first : first + each]) for first in range(0, len(rows), each)]

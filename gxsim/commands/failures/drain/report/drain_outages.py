@@ -1,6 +1,7 @@
 """The impacts that a drain or an upgrade shows, and when each ends."""
 
 import math
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from gxsim.analysis.drain.blockers import (
@@ -11,14 +12,17 @@ from gxsim.analysis.drain.blockers import (
 from gxsim.analysis.drain.downtime import API_SERVER
 from gxsim.analysis.drain.drain_plan import DrainPlan
 from gxsim.analysis.drain.evictions import NEVER, NOT_ON_UNCORDON, UNCORDON
-from gxsim.analysis.drain.fixes import list_notable_impacts
+from gxsim.analysis.drain.fixes import DrainRecords, list_notable_impacts
 from gxsim.analysis.drain.impacts import TRAFFIC_KINDS
 from gxsim.analysis.drain.upgrade_plan import UpgradePlan
 from gxsim.analysis.outage.effects import DrainOutage, UnselectedPods
 from gxsim.analysis.outage.impact import Impact, is_route
+from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.judge import Judge
 from gxsim.analysis.targets.mechanisms import FailureSite, MechanismFinder
 from gxsim.kube.state import pod_workload_key
+from gxsim.report.common.risk import Risk
+from gxsim.report.failures.event_risks import EventRisks
 from gxsim.report.failures.impact_rows import (
     ImpactRow,
     describe_row,
@@ -27,6 +31,7 @@ from gxsim.report.failures.impacts import (
     TITLES,
     entry_point_name,
 )
+from gxsim.report.text.formatting import listed
 from gxsim.simulation.dependencies.graph import (
     CONTROL_PLANE,
     SERVICE,
@@ -123,3 +128,19 @@ class DrainWording:
         if lasts_while_blocked(impact) and not impact.is_pause:
             return replace(row, remark=WHILE_BLOCKED)
         return row
+
+
+class DrainRisks(EventRisks):
+    """The risks of *plan*, whose impacts are *judged*. ``all`` includes those that a recovery target allows."""
+
+    def __init__(self, plan: Plan, judged: Assessment):
+        self.wording = DrainWording(plan, judged.judge)
+        super().__init__(DrainRecords(plan, judged), self.wording.describe)
+
+
+def describe_safeguards(plan: Plan, risks: Sequence[Risk]) -> Iterator[str]:
+    """Yield a warning if *plan* is blocked, and unblocking it sets off lost data or a lasting outage in production."""
+    lasting = (risk for risk in risks if risk.stake.loses_data or risk.stake.is_permanent)
+    names = list(dict.fromkeys(risk.short_name for risk in lasting if not risk.stake.is_minor))
+    if names and plan.is_blocked:
+        yield f"Unblocking the drain does not make it safe, so fix {listed(names, 3)} first."

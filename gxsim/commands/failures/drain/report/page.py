@@ -16,8 +16,7 @@ from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.judge import Judgement
 from gxsim.analysis.targets.root_causes import Harm, RootCause
 from gxsim.analysis.targets.stakes import weigh_impact
-from gxsim.commands.failures.drain.report.drain_outages import DrainWording, Plan
-from gxsim.commands.failures.drain.report.risks import describe_safeguards
+from gxsim.commands.failures.drain.report.drain_outages import DrainWording, Plan, describe_safeguards
 from gxsim.commands.failures.drain.report.screen import drain_answer, upgrade_answer
 from gxsim.model.base.object_ref import CLUSTER
 from gxsim.model.k8s.names import name_in
@@ -74,7 +73,6 @@ def drain_files(plan: Plan) -> dict[str, str]:
     else:
         report = drain_answer(plan)
     answer, assessment = explain_gaps(report), plan.judged
-    assert assessment is not None
     wording = DrainWording(plan, assessment.judge)
     event = "rolling drain" if isinstance(plan, UpgradePlan) else "drain"
     page = render_report(

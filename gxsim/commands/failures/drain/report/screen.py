@@ -14,22 +14,22 @@ from gxsim.analysis.drain.drain_plan import DrainPlan
 from gxsim.analysis.drain.ranges import max_duration_s
 from gxsim.analysis.drain.upgrade_plan import NOT_READY, UpgradePlan, UpgradeRow
 from gxsim.analysis.outage.impact import worst_verdict
-from gxsim.analysis.outage.races import RaceRow, find_blocked_share, races_in_namespace
+from gxsim.analysis.outage.races import find_blocked_share, races_in_namespace
 from gxsim.analysis.targets.judge import Judge
 from gxsim.analysis.targets.severe_harm import SevereHarm
 from gxsim.analysis.targets.stakes import Urgency
 from gxsim.commands.failures.drain.report.drain_outages import (
     WHILE_BLOCKED,
+    DrainRisks,
     Plan,
+    describe_safeguards,
     lasts_while_blocked,
     outage_end,
     outage_end_of,
 )
-from gxsim.commands.failures.drain.report.risks import DrainRisks, describe_safeguards
 from gxsim.commands.failures.drain.report.table import detail_grids
 from gxsim.loader.node_pools.node_sets import NodeSetKind, describe_node_set
 from gxsim.model.base.notes import ABOUT_CONTROL_PLANE_NODES, ABOUT_OUTAGES
-from gxsim.model.base.table import Table
 from gxsim.report.capacity.names import first_that_fits, join_nodes
 from gxsim.report.common.advice import recovery_grids
 from gxsim.report.common.answer import Answer, Detail, Essential
@@ -80,15 +80,14 @@ def drain_answer(
 
     If *with_fixes* is False, no fixes are simulated.
     """
-    namespace = namespace or plan.namespace
-    plan = replace(plan, namespace=namespace)
+    plan = replace(plan, namespace=namespace or plan.namespace)
     names = _shorten(plan, [node.node for node in plan.nodes.records()])
     subject = f"Draining {names[0]}" if len(names) == 1 else f"Draining {len(names)} nodes"
     if len(names) == 2:
         subject = first_that_fits(f"Draining {listed(names)}", subject, max_length=48)
     if plan.pool:
         subject = f"Draining {_name_nodes(plan)} at once"
-    risks = _find_risks(plan)
+    risks = DrainRisks(plan, plan.judged)
     fields = {name: getattr(plan, name) for name in (*RUN_FIELDS, "helped_s", "fastest_helped_s", "slowest_helped_s")}
     return _answer(
         plan,
@@ -112,9 +111,8 @@ def upgrade_answer(
     with_fixes: bool = True,
 ) -> Answer:
     """Report an upgrade of all nodes. The options are those of ``drain_answer``."""
-    namespace = namespace or plan.namespace
-    plan = replace(plan, namespace=namespace)
-    risks = _find_risks(plan)
+    plan = replace(plan, namespace=namespace or plan.namespace)
+    risks = DrainRisks(plan, plan.judged)
     headline = _headline(_name_upgrade(plan), plan, risks.all)
     if sealed := [str(store.workload) for store in plan.sealed_stores if store.is_certain]:
         headline += f" Somebody must unseal each restarted pod of {listed(sealed, 2)}."
@@ -159,12 +157,6 @@ def _shorten(plan: Plan, nodes: Sequence[str]) -> list[str]:
     return [short_names.get(node, node) for node in nodes]
 
 
-def _find_risks(plan: Plan) -> DrainRisks:
-    judged = plan.judged
-    assert judged is not None
-    return DrainRisks(plan, judged)
-
-
 def _explains_refusal(risks: Sequence[Risk]) -> bool:
     """Return True if the first of *risks*, which always has a block, says why no pool adds a node."""
     mechanism = risks[0].mechanism if risks else None
@@ -181,10 +173,9 @@ def _answer(
     **fields: Any,
 ) -> Answer:
     """Build the Answer for a drain or an upgrade. *fields* are further fields of it, such as the headline."""
-    assert plan.observed.classifier is not None
-    assert plan.judged is not None
-    advice, impacts, races = plan.advice if with_fixes else {}, plan.impacts, _races(plan, plan.namespace)
-    harms = list_user_harms(plan.judged.judge, next(iter(_drop_blockers(risks.all)), None), impacts)
+    advice, impacts, judge = plan.advice if with_fixes else {}, plan.impacts, plan.judged.judge
+    races = races_in_namespace(plan.races, plan.namespace)
+    harms = list_user_harms(judge, next(iter(_drop_blockers(risks.all)), None), impacts)
     fixes = list_fixes(plan.fixes) if with_fixes else []
     answer = Answer(
         verdict=plan.verdict,
@@ -218,7 +209,7 @@ def _answer(
     )
     answer = with_assessment(answer, plan.assessment)
     answer = with_store_notes(answer, plan.impacts, plan.assessment)
-    return with_short_node_names(answer, plan.observed.classifier.state)
+    return with_short_node_names(answer, judge.classifier.state)
 
 
 def _describe_other_namespaces(plan: Plan) -> Iterator[str]:
@@ -227,11 +218,6 @@ def _describe_other_namespaces(plan: Plan) -> Iterator[str]:
     shown = {impact.object for impact in plan.impacts}
     if names := list(dict.fromkeys(item.impact.name for item in severe if item.impact.object not in shown)):
         yield f"Outside {plan.namespace}, the drain does severe harm to {listed(names, 3)}."
-
-
-def _races(plan: Plan, namespace: str) -> Table[RaceRow]:
-    """Return the outcomes in *namespace* that depend on scheduling order."""
-    return races_in_namespace(plan.races, namespace)
 
 
 def _headline(subject: str, plan: Plan, risks: Sequence[Risk]) -> str:
@@ -256,20 +242,20 @@ def _headline(subject: str, plan: Plan, risks: Sequence[Risk]) -> str:
 
 def _describe_harm(plan: Plan, risks: Sequence[Risk]) -> EventWords:
     """Say what *plan* harms, beginning with the first of *risks*. The clause is "" if it does no harm."""
-    judged, impacts = plan.judged, plan.impacts
+    judge, impacts, races = plan.judged.judge, plan.impacts, races_in_namespace(plan.races, plan.namespace)
     harmed = sorted(_drop_blockers(risks), key=lambda risk: -(risk.stake.severe_harm or 0))
-    if judged and (erased := [risk for risk in harmed if risk.stake.severe_harm is SevereHarm.LOST_DATA]):
-        return _describe_lost_data(plan, judged.judge, erased, [risk for risk in harmed if risk.stake.is_down])
-    if judged and (outages := describe_event(judged.judge, harmed, partial(_describe_length, plan), _word_users(plan))):
+    if erased := [risk for risk in harmed if risk.stake.severe_harm is SevereHarm.LOST_DATA]:
+        return _describe_lost_data(plan, judge, erased, [risk for risk in harmed if risk.stake.is_down])
+    if outages := describe_event(judge, harmed, partial(_describe_length, plan), _word_users(plan)):
         return outages
     worst = [impact for impact in impacts if impact.verdict is worst_verdict(impacts)]
-    clause = overload_clause(worst, outage_end(plan), plan.beginning) or race_clause(_races(plan, plan.namespace))
+    clause = overload_clause(worst, outage_end(plan), plan.beginning) or race_clause(races)
     noticed = [risk for risk in harmed if risk.impacts[0].verdict > Verdict.OK and not risk.impacts[0].is_pause]
     if worst_verdict(impacts).is_error:  # known harm precedes a failover that is undecided
         noticed.sort(key=lambda risk: risk.impacts[0].is_undecided_failover)
     noticed.sort(key=lambda risk: risk.impacts[0].is_preexisting)
-    if judged and noticed and not clause:
-        clause = _describe_lesser_harm(name_in_headline(judged.judge, noticed[0]), noticed[0])
+    if noticed and not clause:
+        clause = _describe_lesser_harm(name_in_headline(judge, noticed[0]), noticed[0])
     return EventWords(clause or background_clause(impacts))
 
 
@@ -377,12 +363,9 @@ def _choose_next_step(plan: Plan) -> NextStep | None:
     if not is_safe or len(plan.races) or plan.verdict.is_error or plan.fails_on():
         return None
     program, *arguments = shlex.split(plan.commands[0])
-    return NextStep(
-        "Make the changes above, then drain the node"
-        if plan.beginning and plan.beginning.changes
-        else "Drain the node",
-        Command(program, tuple(arguments)),
-    )
+    has_changes = plan.beginning and plan.beginning.changes
+    purpose = "Make the changes above, then drain the node" if has_changes else "Drain the node"
+    return NextStep(purpose, Command(program, tuple(arguments)))
 
 
 def _describe_stops(plan: UpgradePlan) -> Iterator[str]:
@@ -400,11 +383,8 @@ def _describe_stops(plan: UpgradePlan) -> Iterator[str]:
             f" (node {nodes.index(first) + 1} of {len(nodes)}){again}: {reason}.",
         )
     if forced := [node for node in nodes if node.forced]:
-        names, wait = (
-            join_nodes(_shorten(plan, [node.node for node in forced]), 40),
-            duration(forced[0].timeout_s),
-        )
-        yield f"{forced[0].provider} waits {wait} for {names}, and then ignores PDBs."
+        names = join_nodes(_shorten(plan, [node.node for node in forced]), 40)
+        yield f"{forced[0].provider} waits {duration(forced[0].timeout_s)} for {names}, and then ignores PDBs."
 
 
 def _describe_upgrade_time(plan: UpgradePlan) -> Iterator[str]:

@@ -4,8 +4,8 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
+from gxsim.analysis.advice.patch_plan import WrittenFixes
 from gxsim.analysis.advice.plan_steps import NamedStep
-from gxsim.analysis.advice.written_fixes import WrittenFixes
 from gxsim.analysis.base.fix_table import select_fixes
 from gxsim.analysis.remediation.plan import TOLERATION_CAVEAT
 from gxsim.analysis.remediation.second_replica import STATELESS_CONDITION

@@ -5,9 +5,9 @@ from dataclasses import asdict, replace
 from pathlib import Path
 from typing import Any
 
+from gxsim.analysis.advice.patch_plan import WrittenFixes
 from gxsim.analysis.advice.plan_harm import TradeOff, describe_change
 from gxsim.analysis.advice.plan_steps import NamedStep
-from gxsim.analysis.advice.written_fixes import WrittenFixes
 from gxsim.analysis.base.change import format_options
 from gxsim.analysis.base.fix_table import Fix
 from gxsim.analysis.remediation.plan import Standing
