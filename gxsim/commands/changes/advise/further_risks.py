@@ -9,8 +9,7 @@ from dataclasses import dataclass, replace
 from gxsim.analysis.base.fix_table import Fix, Label, list_fixes, select_fixes
 from gxsim.analysis.capacity.load.load_headroom import find_load_limits
 from gxsim.analysis.capacity.load.load_result import NOW
-from gxsim.analysis.drain.blocked_drains import find_suspect_nodes
-from gxsim.analysis.drain.drain_run import find_drain_blockers
+from gxsim.analysis.drain.drain_run import find_drain_blockers, find_suspect_nodes
 from gxsim.analysis.edits.load import LoadScope
 from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.remediation.outcomes import count_affordable_nodes

@@ -7,7 +7,7 @@ from typing import Annotated, Any, NamedTuple
 
 from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.drain.blocked_drains import find_blocked_drains
+from gxsim.analysis.drain.drain_run import find_blocked_drains
 from gxsim.analysis.outage.damage import ONE_NODE, REGIONS, ZONES
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.analysis.runs.work_budget import SWEEP_WORK, WorkBudget, estimate_work
