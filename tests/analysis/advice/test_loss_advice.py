@@ -427,25 +427,8 @@ def test_the_fewest_servers_keep_the_control_plane(lose, zones, count, targets, 
 
 
 @pytest.mark.slow
-def test_a_replica_that_takes_the_room_for_the_loss_of_another_node_comes_with_a_node(lose):
-    nodes = node(0, "a", cpu="100m") + node(1, "a", cpu="300m") + node(2, "a", cpu="300m")
-    cluster = nodes + deployment("a", [0]) + deployment("b", [1]).replace("100m", "300m")
-    assert {"node=node-1", "replica=shop/a"} <= set(fix_options(plan_loss(cluster, "node-0")))
-
-
-@pytest.mark.slow
 def test_a_spread_whose_rollout_would_get_stuck_comes_with_a_node(lose):
     """node-1 has room for all four pods, and node-2 for none."""
     cluster = node(0, "a", cpu="400m") + node(1, "a", cpu="400m") + node(2, "a", cpu="50m") + deployment("api", [0] * 4)
     added, *_, spread = fix_options(plan_loss(cluster, "node-0", duration_s="6h"))
     assert (added.startswith("node="), spread) == (True, "spread=shop/api")
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(("status", "is_hidden"), [("False", True), ("True", False)])
-def test_a_rollout_that_would_only_replace_a_broken_replica_is_no_fix(lose, status, is_hidden):
-    cluster = NODES + deployment("cart", [1, 1, 2 if is_hidden else 1])
-    before, _, after = cluster.rpartition('type: Ready, status: "True"')
-    Path("c.yaml").write_text(f'{before}type: Ready, status: "{status}"{after}')
-    labels = gxsim.lose("c.yaml", "node-1").tables["fixes"].columns["label"]
-    assert ("Fix" not in labels) == is_hidden

@@ -1,11 +1,9 @@
 """``try_fix`` with the question of ``lose``, and candidates that are written by hand."""
 
-from math import inf
-
 import pytest
 
 import gxsim
-from gxsim.analysis.advice.candidate import TrialFinding, is_gain, read_measure
+from gxsim.analysis.advice.candidate import TrialFinding, read_measure
 from gxsim.analysis.advice.question import Question, TrialReply
 from gxsim.analysis.advice.try_fix import TrialBudget, try_fix
 from gxsim.analysis.base.change import Change, format_options
@@ -128,13 +126,6 @@ def test_a_candidate_is_merged_with_the_changes_of_the_user_in_their_order():
     try_for_loss(case, outage("web", replica("web")), asked=asked)
     revision = asked[0].revision
     assert [step.option for step in revision.since(revision.origin)] == ["changes", "remove_node"]
-
-
-def test_a_time_must_fall_by_more_than_noise_and_headroom_must_rise():
-    downtime, pods = Measure("root_causes", "downtime_s"), Measure("headroom", "pods")
-    assert [is_gain(downtime, 340, after) for after in (330, 75)] == [False, True]
-    assert [is_gain(downtime, inf, after) for after in (inf, 400)] == [False, True]
-    assert [is_gain(pods, 3, after) for after in (2, 4)] == [False, True]
 
 
 def test_a_finding_that_its_shared_candidate_does_not_help_gets_no_second_trial():

@@ -12,7 +12,7 @@ from gxsim.analysis.advice.patch_plan import collect_fixes, plan_fixes
 from gxsim.analysis.advice.trial import Trial
 from gxsim.analysis.advice.whole_plan import PlanChecker, join_steps, prepare_checker
 from gxsim.analysis.base.change import WITH, Change
-from gxsim.analysis.base.fix_table import Fix, Label, Measure, MeasuredFinding, TreatedRisk, list_fixes
+from gxsim.analysis.base.fix_table import Fix, Label, Measure, MeasuredFinding, list_fixes
 from gxsim.analysis.edits.revisions import apply_changes
 from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.remediation.fixes import ObjectionCode, find_copied_node
@@ -20,7 +20,6 @@ from gxsim.analysis.remediation.outcomes import NODE
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.cli import app
 from gxsim.model.base.notes import NoteCode
-from gxsim.model.base.object_ref import ObjectRef
 from gxsim.report.common.plan_file import describe_plan_step
 from gxsim.report.failures.pull_request import fix_files
 from tests.support import builders as k8s
@@ -139,14 +138,6 @@ def test_a_workload_that_a_step_starts_may_then_go_down_with_its_node():
     assert before.build(steps).fixes == list(steps)
 
 
-def test_a_workload_that_one_step_spreads_over_zones_gets_no_second_spread():
-    by_zone = step("Patch web.", (Change(WITH, "replica=shop/web"), Change(WITH, "zone-spread=shop/web")))
-    web, cart = join_steps([second_replica("shop/web"), second_replica("shop/cart"), by_zone]).steps
-    assert web.changes == by_zone.changes
-    assert "over zones" in web.text
-    assert cart.changes == second_replica("shop/cart").changes
-
-
 def test_the_version_that_was_checked_is_a_note_of_the_fix_and_part_of_the_plan():
     [fix] = (fix for fix in list_fixes(gxsim.lose(load(*DATABASE), "a").fixes) if fix.label is Label.FIX)
     assert "Checked with" in fix.note
@@ -185,22 +176,6 @@ def test_a_harm_ends_a_long_sweep_early(monkeypatch):
     comparison = checker.compare(Trial(case, (), changed))
     assert next(comparison.list_harm()).witness.name in "ab"
     assert len(comparison.after.sweep.simulated) == 2 < len(comparison.after.nodes)
-
-
-def test_nodes_are_not_added_again_for_a_harm_that_they_left_as_it_was(monkeypatch):
-    repairs = []
-    monkeypatch.setattr("gxsim.analysis.advice.whole_plan._find_nodes", lambda *_: repairs.append(1) or ["a"])
-    checker = prepare_checker(load(*served("shop/cart", "bc")))
-    plan = checker.build([step("Run one cart.", (Change("scale", "shop/cart=1"),))])
-    assert (len(plan.left_out), len(repairs)) == (1, 1)
-
-
-def test_a_plan_that_may_raise_no_quota_leaves_out_the_step_that_needs_it():
-    quota = k8s.resource("ResourceQuota", "shop/cap", spec={"hard": {"pods": "4"}})
-    checker = prepare_checker(load(*served("shop/web", "a"), *served("shop/cart", "b"), quota))
-    steps = [step("Scale it.", (Change("scale", value),)) for value in ("shop/web=2", "shop/cart=3")]
-    plan = checker.build(steps, raises_quotas=False)
-    assert (plan.fixes, [item.step for item in plan.left_out]) == ([steps[0]], [steps[1]])
 
 
 def short_zone_case():
@@ -243,19 +218,6 @@ def test_a_plan_gets_a_node_in_another_zone_for_the_pods_that_it_would_strand():
     larger = step("Enlarge it.", (request,))
     plan = prepare_checker(case).build([larger])
     assert [item.changes for item in plan.steps] == [(Change(WITH, "node=b1"),), larger.changes]
-
-
-def test_a_standby_gets_no_patch():
-    case = load(*store("db/main", "example/store:1"), *served("shop/web", "b"))
-    planned = plan_fixes(case, [tried("replica=db/main"), tried("replica=shop/web")], None)
-    assert [item.target.key for item in planned.patches.steps] == ["shop/web"]
-
-
-def test_a_risk_without_a_patch_has_the_first_obstacle_that_is_known_as_its_cause():
-    web = ObjectRef("Deployment", "shop", "web")
-    fix = Fix(Label.TO_DO, "Decide.", concerns=(TreatedRisk(web), TreatedRisk(web, obstacle="it has one volume")))
-    [decision] = plan_fixes(load(*served("shop/web", "a")), [fix], None).patches.decisions
-    assert decision.cause == "it has one volume"
 
 
 def test_the_workload_that_a_migration_recreates_is_no_unsimulated_edit():

@@ -8,7 +8,7 @@ from gxsim.analysis.base.change import Change
 from gxsim.analysis.base.fix_table import Fix, Label, Measure, MeasuredFinding, list_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.edits.revisions import Revision
-from gxsim.commands.changes.advise.joined_plan import JoinedPlan
+from gxsim.commands.changes.advise.advise import JoinedPlan
 from tests.support import builders as b
 from tests.support.answers import screen
 

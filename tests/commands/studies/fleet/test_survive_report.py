@@ -9,7 +9,7 @@ import pytest
 from typer.testing import CliRunner, Result
 
 import gxsim
-from gxsim.analysis.drain.blocked_drains import find_blocked_drains
+from gxsim.analysis.drain.drain_run import find_blocked_drains
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.cli import app
 from gxsim.commands.failures.survive.result import SELECTS_NO_POD
