@@ -8,7 +8,7 @@ import pytest
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.capacity.sizing.result import REMOVED
-from gxsim.analysis.drain.impacts import is_workload_outage
+from gxsim.analysis.outage.effects import UnselectedPods
 from gxsim.simulation.reasons import Reason, ReasonCode
 from tests.support import builders
 from tests.support.random_clusters import random_cluster
@@ -37,7 +37,9 @@ def test_drain_and_whatif_find_the_same_outages(tmp_path, seed):
         {row["service"]: row["away_s"] for row in down if not row["lasts"]}
     )
     expected = plan.verdict
-    if not permanent and any(is_workload_outage(impact) and impact.is_permanent for impact in plan.impacts):
+    if not permanent and any(
+        isinstance(impact.payload, UnselectedPods) and impact.is_permanent for impact in plan.impacts
+    ):
         assert removal.more_waiting() > 0  # whatif reports a workload without a Service by its Pending pods
         expected = Verdict.OUTAGE if down else Verdict.DEGRADED
     for row in difference.drain_obstacles.typed_rows():
