@@ -1,5 +1,6 @@
 """The decisions of ``try_fix``, with scripted answers in place of a cluster."""
 
+from copy import replace
 from math import inf
 from types import SimpleNamespace
 
@@ -172,7 +173,9 @@ def test_a_candidate_that_contradicts_an_accepted_one_gives_way_to_the_next():
 
 
 def causes(*names):
-    return {"root_causes": root_causes_table([root_cause(impact(name, inf)) for name in names])}
+    application = SimpleNamespace(selector="shop/app")
+    permanent = [replace(root_cause(impact(name, inf)), application=application) for name in names]
+    return {"root_causes": root_causes_table(permanent)}
 
 
 @pytest.mark.parametrize(

@@ -48,12 +48,15 @@ def impact(name="web", downtime_s=300.0, effect=Effect.DOWN, kind="Service", **f
 
 
 def judgement(harm, status=Status.UNTARGETED, failure=Disruption.NODE):
-    return Judgement(harm, None, failure, status, downtime_s=harm.downtime_s)
+    return Judgement(impact=harm, application=None, failure=failure, status=status, downtime_s=harm.downtime_s)
 
 
 def root_cause(own, harm=Harm.OUTAGE, failure=Disruption.NODE, failed=("a",), kind="Deployment"):
     """Build the root cause of the impact *own*, in the workload of the same name."""
-    return RootCause(ref(own.object.name, kind), None, harm, failure, failed, (judgement(own, failure=failure),), ())
+    subject, judged = ref(own.object.name, kind), (judgement(own, failure=failure),)
+    return RootCause(
+        object=subject, application=None, harm=harm, failure=failure, failed=failed, own=judged, dependants=()
+    )
 
 
 def app(name, on, cpu="1", **options):
