@@ -87,7 +87,7 @@ def test_a_further_gain_is_stated_only_if_it_differs(measure, before, after, sec
 
 @pytest.mark.parametrize(
     ("before_s", "after_s", "text"),
-    [(inf, 0, "ends the downtime"), (inf, 20, "cuts the downtime to 20s"), (20, 0, "downtime 20s → none")],
+    [(inf, 0, "ends the downtime"), (inf, 20, "cuts the downtime to ~20s"), (20, 0, "downtime ~20s → none")],
 )
 def test_a_permanent_outage_has_no_time_before(before_s, after_s, text):
     assert describe_downtime(before_s, after_s) == text

@@ -34,7 +34,7 @@ def compare(before, after, *candidates, nodes=NODES):
 
 
 def pending(name, cpu="5"):
-    return [k8s.deployment(f"shop/{name}", 1, cpu=cpu)]
+    return k8s.running(k8s.deployment(f"shop/{name}", 1, cpu=cpu), [None])
 
 
 def with_broken_pod(objects):
@@ -150,7 +150,11 @@ def trial(*objects, **nodes):
 
 
 def test_jobs_need_not_be_ready():
-    objects = *pending("big"), *with_broken_pod(app("web", "ab")), k8s.workload("Job", "shop/batch", cpu="5")
+    objects = (
+        *pending("big"),
+        *with_broken_pod(app("web", "ab")),
+        *k8s.running(k8s.workload("Job", "shop/batch", cpu="5"), [None]),
+    )
     assert _count_unready(trial(*objects)) == {"shop/big": 1, "shop/web": 1}
 
 

@@ -1,8 +1,8 @@
 """The decisions of ``try_fix``, with scripted answers in place of a cluster."""
 
-from copy import replace
 from math import inf
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 
@@ -33,9 +33,9 @@ def end_outages(changed):
     return reply(**{name: 0.0 for name in NAMES if change(f"replica=shop/{name}") in changed.changes})
 
 
-def question(ask=end_outages, before=None, **fields):
-    case, revision = SimpleNamespace(cluster=SimpleNamespace(nodes=())), SimpleNamespace(has_nodes=True, refused={})
-    return Question(case, before or reply(), ask, apply=lambda _: revision, **fields)
+def question(ask=end_outages, before=None):
+    case = SimpleNamespace(cluster=SimpleNamespace(nodes=()))  # without nodes, only the question judges
+    return Question(case, before or reply(), ask, apply=lambda _: Mock(has_nodes=True, refused={}))
 
 
 def script_rollouts(monkeypatch, find_setback):
@@ -173,9 +173,7 @@ def test_a_candidate_that_contradicts_an_accepted_one_gives_way_to_the_next():
 
 
 def causes(*names):
-    application = SimpleNamespace(selector="shop/app")
-    permanent = [replace(root_cause(impact(name, inf)), application=application) for name in names]
-    return {"root_causes": root_causes_table(permanent)}
+    return {"root_causes": root_causes_table([root_cause(impact(name, inf)) for name in names])}
 
 
 @pytest.mark.parametrize(

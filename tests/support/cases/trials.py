@@ -6,11 +6,14 @@ from gxsim.analysis.base.change import WITH, Change
 from gxsim.analysis.base.fix_table import Effort, Fix, Label, Measure, TrialTerms
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.impact import Impact
+from gxsim.analysis.targets.applications import Application, ApplicationKind
 from gxsim.analysis.targets.judge import Judgement, Status
 from gxsim.analysis.targets.root_causes import Harm, RootCause
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.spec.suite import Disruption
 from tests.support import builders as k8s
+
+SHOP = Application(ApplicationKind.APP, "shop", "shop")
 
 
 def change(text):
@@ -48,14 +51,14 @@ def impact(name="web", downtime_s=300.0, effect=Effect.DOWN, kind="Service", **f
 
 
 def judgement(harm, status=Status.UNTARGETED, failure=Disruption.NODE):
-    return Judgement(impact=harm, application=None, failure=failure, status=status, downtime_s=harm.downtime_s)
+    return Judgement(impact=harm, application=SHOP, failure=failure, status=status, downtime_s=harm.downtime_s)
 
 
 def root_cause(own, harm=Harm.OUTAGE, failure=Disruption.NODE, failed=("a",), kind="Deployment"):
     """Build the root cause of the impact *own*, in the workload of the same name."""
     subject, judged = ref(own.object.name, kind), (judgement(own, failure=failure),)
     return RootCause(
-        object=subject, application=None, harm=harm, failure=failure, failed=failed, own=judged, dependants=()
+        object=subject, application=SHOP, harm=harm, failure=failure, failed=failed, own=judged, dependants=()
     )
 
 
