@@ -52,7 +52,7 @@ def approach_from_below(possible: int, too_many: int) -> int:
 
 
 class ReserveCut(NamedTuple):
-    """A *cut* on the counts per offer that keeps a *reserve*.
+    """A *cut* on the counts per offer that keeps a *reserve*. Its weights are the gain of one node of each offer.
 
     If it is about the failure of a new node, ``given`` has a 1 for that offer, and the cut binds only mixes with it.
     """
@@ -60,11 +60,6 @@ class ReserveCut(NamedTuple):
     reserve: Expectation
     cut: Cut
     given: Ints
-
-    @property
-    def gains(self) -> Floats:
-        """The contribution of one node of each offer."""
-        return self.cut.weights
 
     def is_violated_by(self, counts: Sequence[int] | Ints) -> bool:
         return bool((self.given <= counts).all()) and self.cut.is_violated_by(np.array(counts))
@@ -78,9 +73,11 @@ class Expansion(Protocol):
 
     def is_ruled_out(self, counts: Counts) -> bool:
         """Return True if the mix *counts* is too small by a cheap test. False is inconclusive."""
+        return False
 
     def select_offers(self, candidates: OfferMask, shortage: PendingPods | None) -> OfferMask:
         """Return those of the *candidates* to consider for the pods of *shortage*, or for a reserve if it is None."""
+        return candidates
 
 
 class NodeBuyer:
@@ -222,7 +219,7 @@ class NodeBuyer:
     def _add_for_reserves(self, counts: Counts) -> Counts:
         """Add nodes to *counts* until the reserves are kept, or no offer is left. This is arithmetic only."""
         while violated := self._find_violated_cut(counts):
-            gains = violated.gains
+            gains = violated.cut.weights
             useful = self._cluster.select_offers((gains > 0) & (self._market.max_counts > counts), None)
             if not useful.any():
                 break

@@ -15,7 +15,7 @@ from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.node import Node, zone_of
 from gxsim.model.k8s.node_pool import NODE_COUNT, NodePool, find_pool
 from gxsim.model.spec.model import FailureDomain
-from gxsim.util.units import counted, human_bytes, human_cpu
+from gxsim.simulation.reasons.pools import format_limit
 
 
 def choose_copied_nodes(
@@ -60,13 +60,6 @@ def _check_limits(pool: NodePool, nodes: Sequence[Node], where: Argument) -> Non
         total.update(node_capacity(node))
     for resource, limit in (pool.limits or {}).items():
         if total[resource] > limit:
-            problem = f"pool {pool.name} would exceed its limit of {_format_limit(resource, limit)}"
+            amount = format_limit(resource, limit) + (" of memory" if resource == "memory" else "")
+            problem = f"pool {pool.name} would exceed its limit of {amount}"
             raise ScenarioError(where, f"{problem}; raise the limit, or copy one of its nodes by name")
-
-
-def _format_limit(resource: str, limit: int) -> str:
-    if resource == NODE_COUNT:
-        return counted(limit, "node")
-    if resource == "cpu":
-        return f"{human_cpu(limit)} CPU"
-    return f"{human_bytes(limit)} of memory" if resource == "memory" else f"{limit} {resource}"

@@ -400,18 +400,10 @@ def _parse_offers(shape: str, present: Sequence[Node], zones: Sequence[str]) -> 
             node = new_node_like(by_name[like]) if like else build_nodes(plain)[0]
         except ScenarioError as error:
             raise ScenarioError(where, *error.args[1:]) from None
-        label = machine_type_of(node.labels) or fields.get("name") or (f"like {like}" if like else _cpu_label(node))
-        yield Offer(
-            label,
-            ",".join(f"{name}={value}" for name, value in expanded_fields.items()),
-            node,
-            min(int(max_nodes), MAX_NODES),
-            like,
-        )
-
-
-def _cpu_label(node: Node) -> str:
-    return f"cpu={human_cpu(node.allocatable['cpu'])}"
+        label = machine_type_of(node.labels) or fields.get("name")
+        label = label or (f"like {like}" if like else f"cpu={human_cpu(node.allocatable['cpu'])}")
+        expanded = ",".join(f"{name}={value}" for name, value in expanded_fields.items())
+        yield Offer(label, expanded, node, min(int(max_nodes), MAX_NODES), like)
 
 
 def _assign_node_names(offers: Sequence[Offer]) -> list[Offer]:

@@ -9,7 +9,7 @@ The first two can only show that all pods fit. Whatever stays Pending comes from
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from functools import cached_property
+from functools import cached_property, partial
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -72,6 +72,7 @@ class FitChecker:
         known: Mapping[Nodes, int] | None = None,
     ):
         self.state, self.profile, self._disruption = state, profile, disruption
+        self._simulate = partial(simulate_rescheduling, state, profile=profile, disruption=disruption)
         self._new_nodes: dict[Nodes, dict[int, int]] = {}  # of the first reschedulable pods, by failure
         self._pending_counts: dict[Nodes, int] = {}
         self._hosts: dict[Nodes, tuple[int, int]] = {}
@@ -189,8 +190,8 @@ class FitChecker:
         """
         nodes = tuple(nodes)
         if moving is not None or ties or not by_priority:
-            return self._simulate(nodes, moving, ties=ties, by_priority=by_priority)
-        after = self._simulate(nodes, None, self._new_nodes.get(nodes))
+            return self._simulate(nodes, moving=moving, ties=ties, by_priority=by_priority)
+        after = self._simulate(nodes, decided=self._new_nodes.get(nodes))
         self._record_pending({nodes: len(after.pending)})
         return after
 
@@ -210,7 +211,7 @@ class FitChecker:
             trial = self._trials.try_failure(nodes, arrivals, self._disruption, by_priority=False)
         if trial.all_fit:
             return None
-        after = self._simulate(nodes, arrivals, trial.new_nodes, ties=ties, by_priority=False)
+        after = self._simulate(nodes, moving=arrivals, decided=trial.new_nodes, ties=ties, by_priority=False)
         return after if after.pending else None
 
     def count_pending(self, failures: Sequence[Nodes]) -> dict[Nodes, int]:
@@ -242,7 +243,8 @@ class FitChecker:
             trial = self._trials.try_failure(nodes, moving, self._disruption)
             if trial.all_fit:
                 continue
-            shortage = describe_shortage(self.state, self.profile, self._simulate(nodes, moving, trial.new_nodes), zone)
+            after = self._simulate(nodes, moving=moving, decided=trial.new_nodes)
+            shortage = describe_shortage(self.state, self.profile, after, zone)
             if shortage and (remaining := shortage.without(ignored)):
                 yield remaining
 
@@ -253,32 +255,12 @@ class FitChecker:
             if trial.all_fit:
                 crowded = _select_on_full_nodes(trials.state, moving)
                 return FailureSlack(moving, _list_pods_without_slack(trials.framework, crowded, nodes))
-        after = self._simulate(nodes, moving, trial.new_nodes)
+        after = self._simulate(nodes, moving=moving, decided=trial.new_nodes)
         originals = {replacement: pod for pod, replacement in after.moved}
         if tight := _select_on_full_nodes(after.state, list(originals)):
             tight = _list_pods_without_slack(Framework(after.state, self.profile.without_scoring()), tight, nodes)
         tight = [originals[pod] for pod in dict.fromkeys([*tight, *after.preemptors]) if pod in originals]
         return FailureSlack(list(originals.values()), tight, after if after.pending else None)
-
-    def _simulate(
-        self,
-        nodes: Nodes,
-        moving: Sequence[int] | None,
-        decided: Mapping[int, int] | None = None,
-        *,
-        ties: Streams | None = None,
-        by_priority: bool = True,
-    ) -> Rescheduling:
-        return simulate_rescheduling(
-            self.state,
-            nodes,
-            self.profile,
-            disruption=self._disruption,
-            moving=moving,
-            ties=ties,
-            decided=decided,
-            by_priority=by_priority,
-        )
 
 
 def find_shortage(

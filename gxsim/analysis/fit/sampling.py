@@ -87,9 +87,7 @@ def choose_node_sets(state: ClusterState, size: int, limit: int = MAX_NODE_SETS)
 
 def choose_single_nodes(state: ClusterState) -> list[Nodes]:
     """List the single-node failures to try, in node order. Unlike ``choose_node_sets``, this includes a sole node."""
-    return sorted(choose_node_sets(state, 1)) or [
-        (node,) for node in range(len(state.nodes)) if state.node_exists[node]
-    ]
+    return sorted(choose_node_sets(state, 1)) or [(node,) for node in np.flatnonzero(state.node_exists).tolist()]
 
 
 def choose_copied_failures(state: ClusterState, size: int) -> list[Nodes]:

@@ -136,12 +136,17 @@ def forecast_growth(paths):
     return result.pod_growth, forecast_answer(result).verdict
 
 
+def name_autoscaler(growth):
+    names = (shortage.new_node.autoscaler for shortage in growth.shortages.values() if shortage.new_node)
+    return next(filter(None, names), "")
+
+
 @pytest.mark.slow
 def test_a_forecast_ends_at_the_limit_of_the_pool(write):
     growth, _ = forecast_growth(write([*NODES, node_pool(limits={"cpu": 16}), *APPS]))
     assert [shortage.month for shortage in growth.shortages.values()] == [2, 1]  # 8 pods, and 4 pods at N-1
     assert {shortage.new_node.refusal.cause for shortage in growth.shortages.values()} == {RefusalCause.AT_LIMIT}
-    assert growth.node_autoscaler == ""
+    assert name_autoscaler(growth) == ""
 
 
 @pytest.mark.slow
@@ -156,7 +161,7 @@ def test_a_forecast_ends_at_the_limit_of_the_pool(write):
 def test_a_forecast_names_an_autoscaler_that_it_cannot_simulate(write, nodes, manifests, autoscaler, verdict):
     growth, actual = forecast_growth(write([*nodes, *APPS], *manifests))
     assert [shortage.month for shortage in growth.shortages.values()] == [1, 0]
-    assert (growth.node_autoscaler, actual) == (autoscaler, verdict)
+    assert (name_autoscaler(growth), actual) == (autoscaler, verdict)
 
 
 def not_ready_finding(paths, **options):

@@ -1,12 +1,13 @@
 """Network volumes fill up at their PVC's size, including a primary's during a node failure, and unknown PVCs."""
 
+import math
 from pathlib import Path
 from typing import Any
 
 import pytest
 
 import gxsim
-from tests.support.cases.storage import DAY_S, PG, first, replicated, scenario, stop
+from tests.support.cases.storage import DAY_S, PG, first, first_level_bytes, replicated, scenario, stop
 
 FULL_DAYS = (150 - 18.5) / 12  # the claim less tables and an hour of WAL, by the WAL of a day
 
@@ -64,7 +65,7 @@ def test_a_loss_says_first_which_disk_gets_full(tmp_path: Path, node: str, store
 
 def test_what_a_disk_with_unknown_claims_alone_holds_is_unknown(tmp_path: Path) -> None:
     model = {"growth": [{"name": "rows", "perDay": ["1Gi", "1Gi"], "ordinal": 0, **PG}]}
-    assert first(gxsim.forecast(scenario(tmp_path, model), paths=100), "levels", name="b")["p50_bytes"] is None
+    assert math.isnan(first_level_bytes(gxsim.forecast(scenario(tmp_path, model), paths=100), "b"))
 
 
 def test_the_chart_of_such_a_disk_says_unknown(tmp_path: Path) -> None:

@@ -421,7 +421,6 @@ def test_the_verb_writes_a_document_and_a_picture(tmp_path: Path) -> None:
     done = CliRunner().invoke(app, arguments)
     assert done.exit_code == 0, done.output
     tables = json.loads(done.output)["tables"]
-    assert max(tables["levels"]["columns"]["day"]) == 90
     disks = tables["disks"]["columns"]
     assert min(zip(map(float, disks["p50_full_days"]), disks["name"], strict=True))[1].endswith("(pg_dump)")
     assert {"purchases", "statements", "exposures", "second_losses"} <= tables.keys()

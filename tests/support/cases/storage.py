@@ -7,6 +7,7 @@ from typing import Any
 
 import gxsim
 from gxsim.commands.failures.lose.result import LossAnswer
+from gxsim.simulation.storage.forecast import P50
 from tests.support import builders
 from tests.support.builders import Object
 
@@ -185,3 +186,9 @@ def database(namespace: str, *, pod_on: str = "") -> list[Object]:
         {"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": {"selector": {"app": "db"}}},
         *([pod] if pod_on else []),
     ]
+
+
+def first_level_bytes(answer: Any, name: str) -> float:
+    """Return the median of what the disk or volume *name* holds on the first day, or NaN if that is unknown."""
+    index = [row.name for row in answer.levels.rows].index(name)
+    return float(answer.levels.levels_bytes[index, 0, P50])

@@ -2,11 +2,10 @@
 
 Start with ``problem``, which returns a ``result``. ``mix_search`` finds nodes to add and ``node_removal_search`` nodes
 to remove. Both check each candidate with the simulated scheduler, and compare it with the best packing.
-New nodes join the ``running_cluster``, and ``control_plane_pods`` get none. ``finished_jobs`` are left out.
+New nodes join the ``running_cluster``, and ``unhelped_pods`` get none. ``finished_jobs`` are left out.
 ``verification`` then simulates each saving, and ``limit`` explains why fewer nodes are not enough.
-``orders`` checks the plan in other orders of pods, and ``terminating_pods`` while the failed pods still exist.
-``after_rollouts`` checks it once the pods have spread over all nodes. ``surplus`` finds which condition keeps each
-node of a plan, for the tables of ``idle`` and ``node_count``.
+``orders`` checks the plan in other orders of pods, and ``after_rollouts`` once they have spread over all nodes.
+``surplus`` finds which condition keeps each node of a plan, and ``surplus_rows`` tabulates that.
 
 This package decides:
 

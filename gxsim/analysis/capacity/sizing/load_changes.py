@@ -10,8 +10,6 @@ from gxsim.analysis.base.change import Change, format_options
 from gxsim.analysis.capacity.changes import apply_at_once, change_quota, merge_changes
 from gxsim.analysis.capacity.load.load_result import LoadOverload
 from gxsim.analysis.capacity.load_relief import Lever, Relief, is_tied_to_node, list_active_pods
-from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.remediation.propose import propose_for_unrelieved_overload
 from gxsim.kube.apiserver.pod_requests import Quantities
 from gxsim.kube.controllers.admission.admission import Admission
 from gxsim.kube.state import ClusterState
@@ -55,12 +53,6 @@ class LoadChanges:
     @property
     def decisions(self) -> list[Relief]:
         return [relief for relief in self.reliefs if relief.lever is Lever.DECIDE]
-
-    @property
-    def proposal(self) -> Proposal | None:
-        """The fix for the first of the ``decisions``."""
-        decisions = self.decisions
-        return propose_for_unrelieved_overload(decisions[0].cause) if decisions else None
 
     @property
     def objectives(self) -> list[str]:

@@ -299,10 +299,8 @@ class MixSearch:
         """
         if self._kinds.is_inconclusive or self._kinds.is_unlikely_to_pack(self._with_existing(counts)):
             return True
-        case, new_kinds = (
-            self.offers.case(counts),
-            np.repeat(np.arange(len(counts)) + len(self._existing_counts), counts),
-        )
+        case = self.offers.case(counts)
+        new_kinds = np.repeat(np.arange(len(counts)) + len(self._existing_counts), counts)
         node_kinds = np.append(np.zeros(self.offers.present, np.int64), new_kinds)
         for kind, nodes in enumerate(self._present):
             node_kinds[nodes] = kind

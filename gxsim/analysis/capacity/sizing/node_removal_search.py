@@ -18,8 +18,8 @@ from gxsim.analysis.buying.trial_nodes import add_copies
 from gxsim.analysis.capacity.feasibility import find_overload, find_unattached_pods
 from gxsim.analysis.capacity.future_pods import describe_lost_capacity, explain_next_pods
 from gxsim.analysis.capacity.reserves import NO_RESERVES, RemovalGuard, Reserves
-from gxsim.analysis.capacity.sizing.fewest_nodes import COST_ROUNDING, ConsolidationSearch
 from gxsim.analysis.capacity.sizing.orders import CheckedPlan, OrderScreen
+from gxsim.analysis.capacity.sizing.repacking import COST_ROUNDING, ConsolidationSearch
 from gxsim.analysis.capacity.sizing.verification import SavingsVerifier, SavingVerification, SavingViolation
 from gxsim.analysis.drain.node_removal import describe_data_loss, describe_obstacle, find_running_jobs, judge_removal
 from gxsim.analysis.edits.edits import join_edits, parse_edits
@@ -211,18 +211,16 @@ class RemovalSearch:
         survive: FailureTolerance,
         ignored: Collection[str],
         *,
-        unsafe: Mapping[int, str],
-        simulates: bool,
-        verifier: SavingsVerifier | None,
+        unsafe: Mapping[int, str] = frozendict(),
+        simulates: bool = False,
+        verifier: SavingsVerifier | None = None,
         guard: RemovalGuard,
         orders: OrderScreen | None = None,
     ):
         self._unsafe, self._verifier, self._guard, self._orders = unsafe, verifier, guard, orders
         self._kept: set[int] = set()  # nodes whose removal the verifier has rejected
         self._tight_failures: dict[tuple[Nodes, str], None] = {}
-        self._revisions = (
-            [Revision.first(case, known_state=state)] if simulates else []
-        )  # by the number of removed nodes
+        self._revisions = [Revision.first(case, known_state=state)] if simulates else []  # by the number of removals
         self.case, self.costs, self.survive, self.ignored = case, costs, survive, ignored
         self._removed, self._states = list[int](), {0: state}  # checkpoints, by the number of removed nodes
         self.shortage: PendingPods | None = None

@@ -12,7 +12,7 @@ from typing import Annotated, NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.buying.buyer import NodeBuyer, OfferMask
+from gxsim.analysis.buying.buyer import Expansion, NodeBuyer, OfferMask
 from gxsim.analysis.buying.market import Counts, NodeMarket, weigh_nodes
 from gxsim.analysis.buying.offers import Offers
 from gxsim.analysis.capacity.sizing.mix_table import MixRow
@@ -28,6 +28,7 @@ from gxsim.analysis.runs.work_budget import WorkBudget
 from gxsim.kube.scheduler import SchedulerProfile
 from gxsim.kube.state import ClusterState
 from gxsim.model.base.table import Row, Table, TableSchema
+from gxsim.util.progress import SIMULATE, step
 
 RECOMMENDED, SMALLER = "recommended", "smaller"
 
@@ -130,6 +131,7 @@ class OrderScreen:
         trial = self._build_trial(state, respond)
         return next(self._find_shortages(state, trial), None) or self._summarise(state, trial)
 
+    @step(SIMULATE, "scheduling orders")
     def measure(self, state: ClusterState) -> CheckedPlan:
         """Try all orders in *state*, and return how often they leave each workload Pending."""
         trial, first = self._build_trial(state), None
@@ -206,7 +208,7 @@ def find_safe_mix(
     return None if buyer.best is None else cluster.safe[buyer.best]
 
 
-class _EveryOrderExpansion:
+class _EveryOrderExpansion(Expansion):
     """The Case of *offers* with the *planned* nodes, to which each mix is added. A shortage in any order counts."""
 
     def __init__(self, screen: OrderScreen, offers: Offers, probe: PackingProblem, planned: Counts):
@@ -222,9 +224,6 @@ class _EveryOrderExpansion:
             return outcome
         self.safe[counts] = SafeMix(total, placed, outcome)
         return None
-
-    def is_ruled_out(self, counts: Counts) -> bool:
-        return False
 
     def select_offers(self, candidates: OfferMask, shortage: PendingPods | None) -> OfferMask:
         if shortage is None:

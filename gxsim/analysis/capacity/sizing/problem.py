@@ -8,7 +8,7 @@ from collections.abc import Collection, Sequence
 from copy import copy
 from dataclasses import replace
 from functools import cache, cached_property, partial
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 import numpy as np
 from msgspec import structs
@@ -24,11 +24,8 @@ from gxsim.analysis.capacity.raised_quotas import raise_rejecting_quotas
 from gxsim.analysis.capacity.reserve_cuts import are_cuts_exact, find_binding_reserve, find_reserve_cuts
 from gxsim.analysis.capacity.reserves import NO_RESERVES, Reserves
 from gxsim.analysis.capacity.sizing.after_rollouts import RolloutScreen
-from gxsim.analysis.capacity.sizing.control_plane_pods import find_control_plane_pods, find_lacking_workloads
-from gxsim.analysis.capacity.sizing.idle_table import IDLE_PARTS
 from gxsim.analysis.capacity.sizing.limit import LOSS, NODE_SELECTION_FILTERS, RESERVE, LimitFinder, SizeLimit
 from gxsim.analysis.capacity.sizing.mix_search import MixSearch, MixSearchResult
-from gxsim.analysis.capacity.sizing.node_count_table import NODE_COUNT
 from gxsim.analysis.capacity.sizing.orders import CheckedPlan, OrderCheck, OrderScreen, find_safe_mix
 from gxsim.analysis.capacity.sizing.repacking import unbind_movable_pods
 from gxsim.analysis.capacity.sizing.result import (
@@ -42,8 +39,13 @@ from gxsim.analysis.capacity.sizing.result import (
     summarise_placement,
 )
 from gxsim.analysis.capacity.sizing.running_cluster import FilledOffers, build_running_case
-from gxsim.analysis.capacity.sizing.spare_nodes import AutoscaledExpansion, StayUpExpansion, drop_spare_nodes
-from gxsim.analysis.capacity.sizing.terminating_pods import find_blocked_replacements
+from gxsim.analysis.capacity.sizing.spare_nodes import AutoscaledExpansion, StayUpExpansion
+from gxsim.analysis.capacity.sizing.surplus_tables import IDLE_PARTS, NODE_COUNT
+from gxsim.analysis.capacity.sizing.unhelped_pods import (
+    find_blocked_replacements,
+    find_control_plane_pods,
+    find_lacking_workloads,
+)
 from gxsim.analysis.capacity.spare_replicas import RedundancySaving
 from gxsim.analysis.edits.stalled_rollouts import finish_stalled_rollouts
 from gxsim.analysis.fit.checker import find_shortage, reschedule_stranded_pods
@@ -75,12 +77,12 @@ from gxsim.model.k8s.volume_drivers import ZONE
 from gxsim.model.spec.suite import Disruption
 from gxsim.util.progress import PLACE, SIMULATE, step
 from gxsim.util.units import counted, listed
-lazy from gxsim.analysis.capacity.sizing.idle import split_idle
-lazy from gxsim.analysis.capacity.sizing.node_count import count_nodes, find_enlarged_pools
+lazy from gxsim.analysis.capacity.sizing.node_removal_search import RemovalPlan, plan_node_removal
 lazy from gxsim.analysis.capacity.sizing.surplus import SizedCluster, SurplusSearch
-
-if TYPE_CHECKING:
-    from gxsim.analysis.capacity.sizing.verification import SavingsVerifier, SavingVerification
+lazy from gxsim.analysis.capacity.sizing.surplus_rows import count_nodes, find_enlarged_pools, split_idle
+lazy from gxsim.analysis.capacity.sizing.verification import SavingsVerifier, SavingVerification
+lazy from gxsim.analysis.drain.node_removal import find_running_jobs
+lazy from gxsim.analysis.placement.scale_down import SCALE_DOWN, find_kept_nodes
 
 NO_ZONE = "no node and no shape has a zone"
 MAX_RESERVE_SEARCHES = 8  # each follows the pods that the new nodes of the last have drawn from other pools
@@ -162,11 +164,13 @@ class SizingProblem:
         """Tabulate the replacements that Terminating pods keep Pending, if the plan *answer* survives failures."""
         if answer.state is None or answer.is_interrupted or answer.lacks_n_minus_1 or not any(answer.survive):
             return None
-        return self._search(*self._build_offers(answer.survive)).find_blocked_replacements(answer.state, answer.survive)
+        search = self._search(*self._build_offers(answer.survive))
+        return find_blocked_replacements(answer.state, self._case.profile, answer.survive, search.ignored)
 
     def build_rollout_screen(self, tolerance: FailureTolerance) -> RolloutScreen:
         """Return the check of whether a plan for *tolerance* lasts beyond the next rollouts."""
-        return self._search(*self._build_offers(tolerance)).build_rollout_screen(tolerance)
+        search, profile = self._search(*self._build_offers(tolerance)), self._case.profile
+        return RolloutScreen(profile=profile, survive=tolerance, ignored=search.ignored, offers=search.offers)
 
     def find_pod_moves(self) -> ClearingMoves | None:
         """Return moves of running pods after which the Pending pods fit on the present nodes, if there are any."""
@@ -241,7 +245,8 @@ class SizingProblem:
         """The Case without the nodes to replace. Zonal PVs keep the zones that they get on the current nodes."""
         case = self._case
         names = self._replaced or {node.name for node in case.cluster.nodes}
-        has_disks = any(map(zone_of, case.cluster.nodes)) and _has_pvcs(case)
+        has_pvcs = case.cluster.claims or any(workload.claim_templates for workload in case.cluster.workloads)
+        has_disks = has_pvcs and any(map(zone_of, case.cluster.nodes))
         return strip_nodes(with_network_disks(case, place_case(case).state) if has_disks else case, names)
 
     @cached_property
@@ -293,14 +298,14 @@ class _OfferSearch:
         unsized: Collection[str] | None = None,
     ):
         self._off_peak, self._verifier, self._reserves, self._today = off_peak, verifier, reserves, today
-        self._case, self._offers, self._stuck = case, Offers(case, offers), stuck
-        self._probe, self._ignored, self._unplaceable, self._notes = _build_probe(self._offers, stuck)
-        self._control_plane_pods = find_control_plane_pods(self._probe.state, self._offers.present) - self._ignored
-        self._unsized, self._is_replacement = unsized, unsized is not None or not self._offers.present
+        self._case, self.offers, self._stuck = case, Offers(case, offers), stuck
+        self._probe, self.ignored, self._unplaceable, self._notes = _build_probe(self.offers, stuck)
+        self._control_plane_pods = find_control_plane_pods(self._probe.state, self.offers.present) - self.ignored
+        self._unsized, self._is_replacement = unsized, unsized is not None or not self.offers.present
         of_other_pools = _list_pods(self._probe.state, unsized) if unsized else set()
-        self._ignored |= self._control_plane_pods | of_other_pools
+        self.ignored |= self._control_plane_pods | of_other_pools
         self._probe = _without_pods(self._probe, self._control_plane_pods | of_other_pools)
-        is_usable = np.any([group.allowed for group in self._probe.groups], axis=0)[self._offers.present :]
+        is_usable = np.any([group.allowed for group in self._probe.groups], axis=0)[self.offers.present :]
         self._market = NodeMarket(offers, self._probe.state, is_usable * [offer.max_nodes for offer in offers])
         self._are_cuts_exact = are_cuts_exact(self._market, reserves, self._probe.groups)
         self._shortages: dict[FailureTolerance, PendingPods | None] = {}  # of the existing nodes
@@ -321,7 +326,9 @@ class _OfferSearch:
             answers, find = self._additions, self._plan_addition
         if tolerance not in answers:
             answer = self._with_reserves(find(tolerance, [*self._notes, *_nodes_without_zone(self._case, tolerance)]))
-            answer = self._with_control_plane_workloads(answer)
+            if answer.state and self._control_plane_pods:
+                lacking = find_lacking_workloads(answer.state, self._case.profile, tolerance, self._control_plane_pods)
+                answer = replace(answer, control_plane_workloads=lacking)
             overused = find_worst_overuse(answer.state, self._case.model.usage) if answer.state else None
             answers[tolerance] = replace(
                 answer,
@@ -333,7 +340,7 @@ class _OfferSearch:
 
     def find_cheapest_nodes(self, tolerance: FailureTolerance, *, with_spares: bool) -> NodePlan | None:
         """Return the nodes to add, without explaining them."""
-        offers = self._offers.offers
+        offers = self.offers.offers
         if self._is_enough(tolerance):
             return NodePlan({}, 0.0, self._present[1])
         if not offers:
@@ -358,7 +365,9 @@ class _OfferSearch:
         if self._is_replacement or not (any(tolerance) and is_autoscaled):
             return planned
         autoscaled = AutoscaledExpansion(self._running, self._build_screen(tolerance))
-        return drop_spare_nodes(autoscaled, self._market, planned, costs, cuts)
+        buyer = NodeBuyer(autoscaled, replace(self._market, max_counts=np.array(planned)), costs, cuts)
+        needed = self._market.nothing if buyer.is_enough(self._market.nothing) else buyer.buy(planned)
+        return planned if needed is None else needed
 
     def find_redundancy_saving(
         self, state: ClusterState, planned: Counts, tolerance: FailureTolerance
@@ -370,13 +379,6 @@ class _OfferSearch:
         workloads = tuple(sorted(cluster.excused.get(needed, ())))
         return RedundancySaving(workloads, sum(planned), sum(needed)) if workloads else None
 
-    def find_blocked_replacements(self, state: ClusterState, tolerance: FailureTolerance) -> Table:
-        """Tabulate the replacements that Terminating pods keep Pending in *state*."""
-        return find_blocked_replacements(state, self._case.profile, tolerance, self._ignored)
-
-    def build_rollout_screen(self, tolerance: FailureTolerance) -> RolloutScreen:
-        return RolloutScreen(profile=self._case.profile, survive=tolerance, ignored=self._ignored, offers=self._offers)
-
     def _is_enough(self, tolerance: FailureTolerance) -> bool:
         """Return True if the existing nodes survive *tolerance*, and miss no reserve that new nodes could keep."""
         if any(cut.is_violated_by(self._market.nothing) for cut in self._present_cuts):
@@ -387,9 +389,9 @@ class _OfferSearch:
         """Return pods that lack one of the existing nodes in any order."""
         if tolerance not in self._shortages:
             state = self._present[1]
-            shortage = find_shortage(state, self._case.profile, tolerance, self._ignored)
+            shortage = find_shortage(state, self._case.profile, tolerance, self.ignored)
             if shortage is None and any(tolerance):
-                checked = self._measure_orders(state, tolerance)
+                checked = self._build_screen(tolerance).measure(state)
                 shortage = checked.pending
                 if not checked.fails_in_first_order:  # ``find_shortage`` tries only some failures of a large cluster.
                     self._present_orders[tolerance] = checked
@@ -397,24 +399,13 @@ class _OfferSearch:
         return self._shortages[tolerance]
 
     def _build_screen(self, tolerance: FailureTolerance) -> OrderScreen:
-        return OrderScreen(self._case.profile, tolerance, self._ignored)
-
-    @step(SIMULATE, "scheduling orders")
-    def _measure_orders(self, state: ClusterState, tolerance: FailureTolerance) -> CheckedPlan:
-        return self._build_screen(tolerance).measure(state)
-
-    def _with_control_plane_workloads(self, answer: Sizing) -> Sizing:
-        """Name the workloads that need another control-plane node."""
-        if answer.state is None or not self._control_plane_pods:
-            return answer
-        lacking = find_lacking_workloads(answer.state, self._case.profile, answer.survive, self._control_plane_pods)
-        return replace(answer, control_plane_workloads=lacking)
+        return OrderScreen(self._case.profile, tolerance, self.ignored)
 
     def _with_reserves(self, answer: Sizing) -> Sizing:
         """Measure the recommended nodes against the reserves. A pool may have lost all its nodes."""
         if answer.state is None or not self._reserves:
             return answer
-        today = self._reserves.measure(self._present[1]) if self._offers.present else []
+        today = self._reserves.measure(self._present[1]) if self.offers.present else []
         check = self._reserves.check(answer.state, {level.reserve.argument for level in today})
         hidden_pools = tuple(find_hidden_pools(answer.state, self._reserves.expectations))
         return replace(answer, reserve_check=check, hidden_pools=hidden_pools)
@@ -426,23 +417,20 @@ class _OfferSearch:
     @cached_property
     def _present(self) -> tuple[Placed, ClusterState]:
         """The placement on the existing nodes, and its state once the pods of NotReady nodes are rescheduled."""
-        placed = place_case(self._offers.case(self._market.nothing))
+        placed = place_case(self.offers.case(self._market.nothing))
         return placed, reschedule_stranded_pods(placed.state, self._case.profile)
 
     @cached_property
     def _running(self) -> Offers:
         """The offers for the cluster as it runs today. New nodes join it empty, as with ``--add-node``."""
         if self._is_replacement:
-            return self._offers
+            return self.offers
         placed = self._present[0]
         today = placed if self._today is self._case else place_case(self._today)
-        return Offers(build_running_case(placed, today.state, self._ignored), self._offers.offers)
+        return Offers(build_running_case(placed, today.state, self.ignored), self.offers.offers)
 
     def _plan_removal(self, tolerance: FailureTolerance, notes: list[Note]) -> Sizing:
         """Find the existing nodes that can be removed while *tolerance* is still survived."""
-        from gxsim.analysis.capacity.sizing.node_removal_search import RemovalPlan, plan_node_removal
-        from gxsim.analysis.drain.node_removal import find_running_jobs
-        from gxsim.analysis.placement.scale_down import SCALE_DOWN, find_kept_nodes
 
         case, (placed, state) = self._case, self._present
         nodes, assumed = assume_common_currency(case.cluster.nodes)
@@ -451,7 +439,7 @@ class _OfferSearch:
         with_disks = with_network_disks(case, state)
         probe = self._probe
         if with_disks is not case:
-            probe, *_ = _build_probe(Offers(with_disks, self._offers.offers), self._stuck)
+            probe, *_ = _build_probe(Offers(with_disks, self.offers.offers), self._stuck)
             probe = _without_pods(probe, self._control_plane_pods)
         assert self._verifier is not None
         self._verifier.today.earlier = placed.state
@@ -464,12 +452,12 @@ class _OfferSearch:
                 probe,
                 costs=costs,
                 survive=tolerance,
-                ignored=self._ignored,
+                ignored=self.ignored,
                 verifier=self._verifier,
                 reserves=self._reserves,
                 orders=self._build_screen(tolerance),
             )
-        finder = LimitFinder(plan.state, case.profile, tolerance, self._ignored)
+        finder = LimitFinder(plan.state, case.profile, tolerance, self.ignored)
         limit = finder.for_shortage(plan.shortage) if plan.shortage else finder.for_remaining_nodes(case.model)
         if plan.violation:
             limit = None
@@ -488,7 +476,7 @@ class _OfferSearch:
 
         @cache
         def search_surplus() -> SurplusSearch:
-            cluster = SizedCluster(place_today().case, state, plan.state, plan.nodes, tolerance, self._ignored, costs)
+            cluster = SizedCluster(place_today().case, state, plan.state, plan.nodes, tolerance, self.ignored, costs)
             return SurplusSearch(cluster, find_pools(place_today().state), plan.hold)
 
         # Most plans are steps of a larger search, so these tables are built only when they are read.
@@ -503,22 +491,22 @@ class _OfferSearch:
 
     def _plan_addition(self, tolerance: FailureTolerance, notes: list[Note]) -> Sizing:
         """Find the cheapest nodes to add so that *tolerance* is survived."""
-        if not self._offers.offers:
+        if not self.offers.offers:
             return self._explain_lack_of_offers(tolerance, notes)
-        costs, prices = _node_costs([offer.node for offer in self._offers.offers], notes)
+        costs, prices = _node_costs([offer.node for offer in self.offers.offers], notes)
         result, cuts, verification, orders = self._find_cheapest_mix(costs, tolerance)
-        notes += _notes_on_disks(self._offers.offers, self._probe)
-        answer = addition_to_sizing(result, self._offers, tolerance, notes, prices)
+        notes += _notes_on_disks(self.offers.offers, self._probe)
+        answer = addition_to_sizing(result, self.offers, tolerance, notes, prices)
         answer = replace(answer, verification=verification, order_check=orders)
         if answer.state is None and answer.shortage and answer.shortage.nodes:
             # No mix survives the failure, but a setting of the displaced pods may.
-            finder = LimitFinder(answer.shortage.state, self._case.profile, tolerance, self._ignored)
+            finder = LimitFinder(answer.shortage.state, self._case.profile, tolerance, self.ignored)
             limit = finder.for_shortage(answer.shortage)
             return replace(answer, limit=limit) if limit and limit.setting else answer
         if answer.state is None or answer.addition is None or result.is_interrupted:
             return answer
         counts = answer.addition.counts
-        finder = LimitFinder(answer.state, self._case.profile, tolerance, self._ignored)
+        finder = LimitFinder(answer.state, self._case.profile, tolerance, self.ignored)
         has_other_shapes = any(packed and not count for packed, count in zip(result.packed or (), counts, strict=False))
         shortage = None if has_other_shapes else result.shortage
         limit = finder.for_shortage(shortage) if shortage else finder.for_mix(self._running, counts)
@@ -533,7 +521,7 @@ class _OfferSearch:
         addition = structs.replace(answer.addition, keeps_room=reserves_capacity, spare_nodes=spare_nodes)
         answer = replace(answer, limit=limit, addition=addition)
         hold = self._describe_hold(answer, result.avoided)
-        node_counts = _defer_node_counts(answer, self._ignored, hold, is_replacement=self._is_replacement)
+        node_counts = _defer_node_counts(answer, self.ignored, hold, is_replacement=self._is_replacement)
         return replace(answer, node_counts=node_counts)
 
     def _describe_hold(self, answer: Sizing, avoided: str) -> str:
@@ -551,7 +539,7 @@ class _OfferSearch:
         return Sizing(
             beginning=summarise_placement(placed, notes),
             survive=tolerance,
-            present=self._offers.present,
+            present=self.offers.present,
             bound=math.inf,
             shortage=self._find_present_shortage(tolerance),
             no_fit=NoFittingNodes(lacks_shapes=True),
@@ -578,7 +566,7 @@ class _OfferSearch:
         if filled.scheduled is None or filled.placed is None:
             return best
         search = copy(self)
-        search._running = offers = FilledOffers(self._offers, filled.scheduled, filled.placed)
+        search._running = offers = FilledOffers(self.offers, filled.scheduled, filled.placed)
         staged = search._search_mixes(costs, tolerance, max_cost)
         if not _is_improvement(staged, best, costs, max_cost):
             return best
@@ -614,7 +602,7 @@ class _OfferSearch:
         """Return the plan with only these *offers* if it is cheaper and as good, and otherwise *best*."""
         if best.result.bound >= (max_cost := _undercut(best, costs)):
             return best
-        chosen = [self._offers.offers[offer] for offer in offers]
+        chosen = [self.offers.offers[offer] for offer in offers]
         search = _OfferSearch(
             self._case,
             chosen,
@@ -625,7 +613,7 @@ class _OfferSearch:
             today=self._today,
             unsized=self._unsized,
         )
-        if search._ignored != self._ignored:  # It would leave out pods that another shape takes.
+        if search.ignored != self.ignored:  # It would leave out pods that another shape takes.
             return best
         found = search._search_mixes(costs[offers], tolerance, max_cost)
         if not _is_improvement(found, best, costs[offers], max_cost):
@@ -647,7 +635,7 @@ class _OfferSearch:
     def _search_mixes(self, costs: Floats, tolerance: FailureTolerance, max_cost: float = math.inf) -> _Addition:
         """Search until the placement on the best mix keeps the reserves. For *max_cost*, see ``MixSearch``."""
         # It is open in which pool a Pending pod will run, unless it has no choice.
-        is_demand_known = self._offers.present and (self._are_cuts_exact or not self._present[1].pending_pods())
+        is_demand_known = self.offers.present and (self._are_cuts_exact or not self._present[1].pending_pods())
         cuts = list(self._present_cuts) if is_demand_known else []
         for _ in range(MAX_RESERVE_SEARCHES):
             result = MixSearch(
@@ -656,10 +644,10 @@ class _OfferSearch:
                 self._market,
                 costs=costs,
                 survive=tolerance,
-                ignored=self._ignored,
+                ignored=self.ignored,
                 reserve_cuts=cuts,
                 max_cost=max_cost,
-                shortage=self._find_present_shortage(tolerance) if self._offers.present else None,
+                shortage=self._find_present_shortage(tolerance) if self.offers.present else None,
             ).run()
             if result.placed is None or result.scheduled is None or result.is_interrupted or not self._reserves:
                 break
@@ -695,14 +683,15 @@ class _OfferSearch:
             return OrderCheck(recommended=checked)
         result.scheduled, result.placed, result.shortage = safe.counts, safe.placed, checked.pending
         result.packed = result.packing = result.runner_up = None
-        added = build_mix_rows(self._offers, SCHEDULED, safe.counts)
+        added = build_mix_rows(self.offers, SCHEDULED, safe.counts)
         smaller = None if checked.fails_in_first_order else checked
         return OrderCheck(recommended=replace(safe.checked, added=added), smaller=smaller)
 
     def _measure_mix(self, result: MixSearchResult, tolerance: FailureTolerance) -> CheckedPlan:
         assert result.placed is not None
-        checked = self._measure_orders(reschedule_stranded_pods(result.placed.state, self._case.profile), tolerance)
-        return replace(checked, added=build_mix_rows(self._offers, SCHEDULED, result.scheduled))
+        state = reschedule_stranded_pods(result.placed.state, self._case.profile)
+        checked = self._build_screen(tolerance).measure(state)
+        return replace(checked, added=build_mix_rows(self.offers, SCHEDULED, result.scheduled))
 
     def _find_cuts(self, placed: Placed, counts: Counts) -> list[ReserveCut]:
         state = reschedule_stranded_pods(placed.state, self._case.profile)
@@ -723,7 +712,7 @@ class _OfferSearch:
                     result.avoided = str(first.added)
                 return verification
             first = first or verification
-            growable = [index for index, offer in enumerate(self._offers.offers) if 0 < counts[index] < offer.max_nodes]
+            growable = [index for index, offer in enumerate(self.offers.offers) if 0 < counts[index] < offer.max_nodes]
             if not growable:
                 break
             counts[min(growable, key=counts.__getitem__)] += 1
@@ -747,9 +736,8 @@ def _defer_node_counts(
         pools = [pool for pool in pools if (max(pool.nodes) >= present) == has_new_nodes]
         return count_nodes(SurplusSearch(cluster, pools, hold if has_new_nodes else "the plan does not size this pool"))
 
-    return NODE_COUNT.deferred(partial(count, has_new_nodes=True)), NODE_COUNT.deferred(
-        partial(count, has_new_nodes=False)
-    )
+    sized = NODE_COUNT.deferred(partial(count, has_new_nodes=True))
+    return sized, NODE_COUNT.deferred(partial(count, has_new_nodes=False))
 
 
 def _undercut(best: _Addition, costs: Floats) -> float:
@@ -797,10 +785,6 @@ def _nodes_without_zone(case: Case, tolerance: FailureTolerance) -> list[Note]:
     if not names:
         return []
     return [Note(category=UNKNOWN, subject=f"the zone of {listed(names, 3)}", reason=f"no label {ZONE}", first=True)]
-
-
-def _has_pvcs(case: Case) -> bool:
-    return bool(case.cluster.claims) or any(workload.claim_templates for workload in case.cluster.workloads)
 
 
 def _has_zone_rules(case: Case) -> bool:

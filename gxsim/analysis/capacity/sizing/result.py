@@ -24,12 +24,11 @@ from gxsim.analysis.capacity.load.load_result import LoadOverload
 from gxsim.analysis.capacity.pending_pods import PENDING_PODS, PendingWorkloadRow
 from gxsim.analysis.capacity.raised_quotas import RaisedQuotas, merge_limits
 from gxsim.analysis.capacity.requests.request_holds import HoldReason
-from gxsim.analysis.capacity.sizing.idle_table import IdlePartRow
 from gxsim.analysis.capacity.sizing.limit import SizeLimit, surviving_nodes
 from gxsim.analysis.capacity.sizing.load_changes import LoadChanges
 from gxsim.analysis.capacity.sizing.mix_search import MixSearchResult
 from gxsim.analysis.capacity.sizing.mix_table import MIXES, MixRow
-from gxsim.analysis.capacity.sizing.node_count_table import NODE_COUNT, NodeCountRow, charge_large_pods
+from gxsim.analysis.capacity.sizing.surplus_tables import NODE_COUNT, IdlePartRow, NodeCountRow, charge_large_pods
 from gxsim.analysis.capacity.spare_replicas import RedundancySaving
 from gxsim.analysis.edits.demand_growth import AddedDemand
 from gxsim.analysis.edits.replica_growth import ReplicaCap
@@ -68,7 +67,7 @@ if TYPE_CHECKING:  # These import the simulator, which a growth forecast does no
     from gxsim.analysis.capacity.sizing.after_rollouts import RolloutRisk
     from gxsim.analysis.capacity.sizing.node_removal_search import RemovalPlan
     from gxsim.analysis.capacity.sizing.orders import OrderCheck
-    from gxsim.analysis.capacity.sizing.terminating_pods import BlockedReplacementRow
+    from gxsim.analysis.capacity.sizing.unhelped_pods import BlockedReplacementRow
     from gxsim.analysis.capacity.sizing.verification import SavingVerification, SavingViolation
     from gxsim.analysis.placement.scale_down import ScaleDownRow
     from gxsim.analysis.placement.scattered_capacity import ClearingMoves
@@ -432,15 +431,6 @@ class Sizing(CommandResult):
         return self.order_check.recommended.unchecked if self.order_check and not self.verification else 0
 
     @property
-    def bound_pod_fix(self) -> Proposal | None:
-        """The fix for the ``shortage`` if its pod is tied to one node, so that no new node would take it."""
-        from gxsim.analysis.advice.pending_fixes import propose_for_bound_pod  # it imports the simulator
-
-        if self.shortage is None or self.case is None:
-            return None
-        return propose_for_bound_pod(self.shortage, self.case.model)
-
-    @property
     def required_quotas(self) -> RequiredQuotas:
         """The ``raised_quotas``, and the higher limits that growth and the DaemonSet pods of new nodes need."""
         of_growth = self.added.quotas if self.added else {}
@@ -780,24 +770,14 @@ def summarise_placement(placed: Placed, notes: Sequence[Note]) -> InputSummary:
         workload for workload in placed.case.cluster.workloads if workload.kind in BATCH_KINDS and not workload.finished
     )
     names = sorted({workload.key for workload in jobs if workload.owner is None} - running)
-    reason = f"not running now: {listed(names, 3)}"
-    job_notes = (
-        [
-            Note(
-                category=LEFT_OUT,
-                subject="Jobs and CronJobs",
-                reason=reason,
-                first=True,
-                no_gap=NamedAssumption.STEADY_DEMAND,
-            )
-        ]
-        if names
-        else []
-    )
+    if names:
+        subject, reason = "Jobs and CronJobs", f"not running now: {listed(names, 3)}"
+        idle = Note(category=LEFT_OUT, subject=subject, reason=reason, first=True, no_gap=NamedAssumption.STEADY_DEMAND)
+        notes = [*notes, idle]
     beginning = (
         placed.beginning.with_external_controllers(placed.state, ()).measuring_capacity().touching(Action.SCHEDULE)
     )
-    return beginning.with_notes([*notes, *job_notes, *notes_on_images(placed.state)])
+    return beginning.with_notes([*notes, *notes_on_images(placed.state)])
 
 
 def _price_dates(nodes: Iterable[Node]) -> tuple[str, ...]:

@@ -1,20 +1,16 @@
 """Find the nodes that a plan could do without: autoscaled pools would add them, or they only restart spare replicas."""
 
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
 from functools import partial
 
-import numpy as np
-
-from gxsim.analysis.buying.buyer import NodeBuyer, OfferMask, ReserveCut
-from gxsim.analysis.buying.market import Counts, NodeMarket
+from gxsim.analysis.buying.buyer import Expansion
+from gxsim.analysis.buying.market import Counts
 from gxsim.analysis.buying.offers import Offer, Offers, build_offers
 from gxsim.analysis.capacity.pool_response import let_pools_respond
 from gxsim.analysis.capacity.sizing.orders import OrderScreen
 from gxsim.analysis.capacity.spare_replicas import SpareReplicas
 from gxsim.analysis.fit.checker import reschedule_stranded_pods
 from gxsim.analysis.fit.outcomes import PendingPods
-from gxsim.analysis.fit.packing.groups import Floats
 from gxsim.analysis.placement.place import place_case
 from gxsim.kube.node_pools.capacity import ClusterTotals, PoolUsage
 from gxsim.kube.state import ClusterState
@@ -23,7 +19,7 @@ from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.node_pool import NodePool, find_pool
 
 
-class AutoscaledExpansion:
+class AutoscaledExpansion(Expansion):
     """The Case of *offers*, whose autoscaled pools grow within their limits after each failure of *screen*."""
 
     def __init__(self, offers: Offers, screen: OrderScreen):
@@ -36,19 +32,13 @@ class AutoscaledExpansion:
         outcome = self._screen.check(state, self._respond)
         return outcome if isinstance(outcome, PendingPods) else None
 
-    def is_ruled_out(self, counts: Counts) -> bool:
-        return False
-
-    def select_offers(self, candidates: OfferMask, shortage: PendingPods | None) -> OfferMask:
-        return candidates
-
     def _respond(self, shortage: PendingPods) -> PendingPods:
         state = shortage.state
         autoscaled_nodes = [node for node in shortage.nodes if _find_autoscaled_pool(state, state.nodes[node])]
         return let_pools_respond(shortage, autoscaled_nodes, partial(_list_allowed_copies, self._copies))
 
 
-class StayUpExpansion:
+class StayUpExpansion(Expansion):
     """The Case of *offers*, whose spare replicas may stay Pending after each failure of *screen*.
 
     ``excused`` has the workloads whose spare replicas do that, by mix.
@@ -73,21 +63,6 @@ class StayUpExpansion:
 
         outcome = self._screen.check(state, excuse)
         return outcome if isinstance(outcome, PendingPods) else None
-
-    def is_ruled_out(self, counts: Counts) -> bool:
-        return False
-
-    def select_offers(self, candidates: OfferMask, shortage: PendingPods | None) -> OfferMask:
-        return candidates
-
-
-def drop_spare_nodes(
-    cluster: AutoscaledExpansion, market: NodeMarket, planned: Counts, costs: Floats, cuts: Sequence[ReserveCut]
-) -> Counts:
-    """Return those of the *planned* nodes that the *cluster* cannot do without. Those that the reserves need stay."""
-    buyer = NodeBuyer(cluster, replace(market, max_counts=np.array(planned)), costs, cuts)
-    needed = market.nothing if buyer.is_enough(market.nothing) else buyer.buy(planned)
-    return planned if needed is None else needed
 
 
 def is_ended_by_pools(shortage: PendingPods, case: Case) -> bool:

@@ -152,9 +152,6 @@ class SurplusSearch:
             cluster.costs[[rows.get(node.name, 0) for node in state.nodes]],
             FailureTolerance(),
             cluster.ignored,
-            unsafe={},
-            simulates=False,
-            verifier=None,
             guard=RemovalGuard(state, NO_RESERVES),
         )
         candidates = cluster.find_rows(state, [node for node in nodes if node not in self.pinned])

@@ -14,13 +14,13 @@ from numpy.typing import NDArray
 from gxsim.analysis.fit.packing.binding import TargetCounts
 from gxsim.analysis.fit.packing.groups import Floats, InterchangeablePods, Ints, PackingProblem
 from gxsim.analysis.fit.packing.program import LinearProgram, Status
+from gxsim.analysis.runs.parallel import Nodes
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.scheduler.nodes import NodeTable
 from gxsim.kube.scheduler.plugins.node_ports import ports_conflict
 from gxsim.kube.scheduler.plugins.pod_topology_spread import PodTopologySpread, SpreadRule
 
 MAX_VARIABLES, MAX_BRANCHES = 300, 200  # chosen to keep a solve below about a second
-Nodes = tuple[int, ...]
 
 
 def solve_assignment(problem: PackingProblem) -> TargetCounts | bool:
@@ -72,19 +72,13 @@ class AssignmentProgram:
     ``pods`` has shape (groups, nodes) and holds the variable for each pod count, or -1 where the group is not allowed.
 
     *present* gives the current counts in the same shape. Those pods may stay where they are, even if that violates a
-    constraint, and must keep a node. Pending pods are only placed if *takes_pending*. With *cordons*, some nodes may be
-    cordoned.
+    constraint, and must keep a node. Without it, every pod must be placed. Pending pods are only placed if
+    *takes_pending*. With *cordons*, some nodes may be cordoned.
     """
 
     def __init__(
         self, problem: PackingProblem, present: Ints | None = None, *, takes_pending: bool = True, cordons: bool = False
     ):
-        """Build the variables and the capacity, affinity and spread constraints for *problem*.
-
-        *present* holds the current pod counts, shape (groups, nodes); without it, every pod must be placed. With
-        *takes_pending*, pods that have no node yet may be placed too. *cordons* means that nodes may be cordoned, so
-        spread constraints with ``nodeTaintsPolicy: Honor`` are left out.
-        """
         self.problem, self.groups, self.program = problem, problem.groups, LinearProgram()
         self.pods = np.full((len(self.groups), len(problem.free)), -1)
         self._present = np.zeros_like(self.pods) if present is None else present

@@ -27,7 +27,6 @@ class ExactPlacementSolver:
     """
 
     def __init__(self, layout: PodLayout):
-        """Prepare to solve *layout*. ``is_small`` is False if it has too many variables to be solved exactly."""
         self.layout, units = layout, merge_equivalent_groups(layout.problem, MAX_VARIABLES)
         self.is_small = units is not None
         if units is not None:

@@ -107,9 +107,8 @@ def build_packing_problem(state: ClusterState, profile: SchedulerProfile) -> Pac
     for pod in pods:
         template, owner = state.template_of(pod), int(state.pod_owner[pod])
         if (cache_key := (int(state.pod_template[pod]), owner)) not in cache:
-            framework = (
-                without_affinity if template.pod_affinity.required else without_spread
-            )  # its partners are not placed yet
+            # The partners of a pod with affinity are not placed yet.
+            framework = without_affinity if template.pod_affinity.required else without_spread
             requests = np.zeros(len(state.resources) + len(drivers), np.int64)
             counted = [*(framework.prepared(pod, NodeResourcesFit.name) or ())]
             requests[counted] = state.template_requests[cache_key[0], counted]

@@ -67,11 +67,6 @@ class MixChecker:
     """
 
     def __init__(self, probe: PackingProblem, nodes: Sequence[int], survive: FailureTolerance):
-        """Classify the pods of *probe* by size, and prepare the constraints on node counts.
-
-        *nodes* holds the index of one sample node in *probe* for each kind of node. *survive* specifies the node or
-        zone failures that a mix must tolerate.
-        """
         self.survive, self.zones = survive, [zone_of(probe.state.nodes[node]) for node in nodes]
         self.is_node_local = all(group.is_node_local for group in probe.groups)
         # A failed node remains an empty spread domain, and a pod that waits for its volume excludes no other pod.
@@ -81,7 +76,7 @@ class MixChecker:
         has_zones = any(survive) and len(set(self.zones)) > 1
         self.is_inconclusive |= has_zones and any(_has_unbound_pvc(probe.state, group) for group in probe.groups)
         sizes, self._size_by_pod = dict[Hashable, int](), dict[str, int]()
-        self._anti_affinity_cuts, self._anti_affinity_cuts_after_failure = list[Cut](), list[Cut]()
+        cuts, cuts_after_failure = list[Cut](), list[Cut]()
         rows, demand = list[tuple[Ints, NDArray[np.bool_], tuple[bool, bool]]](), list[int]()
         for group in probe.groups:
             pinned = is_pinned(probe.state, group, to_zone=False), is_pinned(probe.state, group, to_zone=True)
@@ -93,13 +88,11 @@ class MixChecker:
             demand[size] += len(group.pods)
             self._size_by_pod |= dict.fromkeys(map(probe.state.pod_key, group.pods), size)
             group_cuts = [*self._build_anti_affinity_cuts(probe, group, row[1])]
-            self._anti_affinity_cuts += group_cuts
-            self._anti_affinity_cuts_after_failure += (
-                () if _may_be_pinned(group) else group_cuts
-            )  # a pinned pod needs no other node
-        self._anti_affinity_cuts, self._anti_affinity_cuts_after_failure = (
-            _deduplicate_cuts(cuts) for cuts in (self._anti_affinity_cuts, self._anti_affinity_cuts_after_failure)
-        )
+            cuts += group_cuts
+            if not _may_be_pinned(group):  # A pinned pod needs no other node.
+                cuts_after_failure += group_cuts
+        self._anti_affinity_cuts = _deduplicate_cuts(cuts)
+        self._anti_affinity_cuts_after_failure = _deduplicate_cuts(cuts_after_failure)
         requests, allowed, self._is_pinned = map(np.array, zip(*rows, strict=True))
         self._patterns, self._demand = PatternSolver(requests, allowed, probe.free[nodes]), np.array(demand)
         self.free = self._patterns.free

@@ -26,11 +26,6 @@ class PodLayout:
     """
 
     def __init__(self, problem: PackingProblem, nodes: dict[int, int], removable: NDArray[np.bool_]):
-        """Index the movable pods of *problem* as arrays.
-
-        *nodes* maps each pod's row in the state to its current node, or PENDING. *removable* masks the nodes that may
-        be emptied.
-        """
         self.problem, self.removable, groups = problem, removable, problem.groups
         self.rows = [row for group in groups for row in group.pods]
         self.group = np.repeat(np.arange(len(groups)), [len(group.pods) for group in groups])

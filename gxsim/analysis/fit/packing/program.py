@@ -1,18 +1,13 @@
-"""A small, deterministic wrapper around HiGHS for linear and mixed-integer programs.
-
-HiGHS takes 5 MiB, and most commands that import this module solve nothing, so the methods import it.
-"""
+"""A small, deterministic wrapper around HiGHS for linear and mixed-integer programs."""
 
 import math
 from collections.abc import Iterable
 from enum import Enum, auto
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
-
-if TYPE_CHECKING:
-    import highspy
+lazy import highspy  # It takes 5 MiB, and most commands that import this module solve nothing.
 
 INFINITE = math.inf  # highspy.kHighsInf
 Terms = Iterable[tuple[int, float]]  # (variable, coefficient) pairs, each variable at most once
@@ -45,8 +40,6 @@ class LinearProgram:
     """A minimisation problem over non-negative variables. Variables and constraints may be added between solves."""
 
     def __init__(self) -> None:
-        import highspy
-
         self._highs = highspy.Highs()  # type: ignore[no-untyped-call, unused-ignore]
         for name, value in _OPTIONS.items():
             self._highs.setOptionValue(name, value)
@@ -59,8 +52,6 @@ class LinearProgram:
 
         *rows* gives its coefficients in existing constraints.
         """
-        import highspy
-
         index = self._highs.getNumCol()
         self._highs.addCol(cost, 0.0, upper, *_sparse(rows))
         if integer:
@@ -84,8 +75,6 @@ class LinearProgram:
         Return the status, the best variable values found (None if there are none), a lower bound on the objective, and
         the duals of the constraints.
         """
-        import highspy
-
         self._highs.setOptionValue("mip_max_nodes", max_branches)
         model_status = self._run()
         if model_status == highspy.HighsModelStatus.kInfeasible:
@@ -102,8 +91,6 @@ class LinearProgram:
 
     def _run(self) -> highspy.HighsModelStatus:
         """Run HiGHS and return the model status. After an error, retry once with the existing thread pool."""
-        import highspy
-
         if self._highs.run() == highspy.HighsStatus.kError:
             # HiGHS keeps the thread pool of its first run and rejects any other size (jump-dev/HiGHS.jl#130).
             # 0 accepts the existing pool, which may belong to another library.

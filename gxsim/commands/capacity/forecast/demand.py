@@ -49,7 +49,7 @@ from gxsim.commands.capacity.forecast.question import PlanQuestion
 from gxsim.commands.capacity.forecast.rates import count_months
 from gxsim.commands.capacity.forecast.result import StorageForecast
 from gxsim.commands.capacity.forecast.timeline import DemandTimeline, EventKind
-from gxsim.commands.capacity.forecast.wording.months import Calendar
+from gxsim.commands.capacity.forecast.wording.times import Calendar
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.nodes.node_shape import EXAMPLE, split_shape

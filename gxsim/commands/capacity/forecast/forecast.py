@@ -383,17 +383,7 @@ def without_storage(beginning: InputSummary, horizon_days: int) -> StorageForeca
         dates=np.empty((2, 0, len(QUANTILES))),
         reached=np.empty((2, 0)),
     )
-    return StorageForecast(
-        levels=levels,
-        purchases=(),
-        moves=(),
-        exposures=(),
-        second_losses=(),
-        statements=(),
-        growth=(),
-        from_traffic=False,
-        beginning=beginning,
-    )
+    return StorageForecast(levels=levels, beginning=beginning)
 
 
 def _restrict_to_scope(answer: StorageForecast, scope: NamespaceScope) -> StorageForecast:

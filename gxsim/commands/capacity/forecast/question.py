@@ -8,7 +8,7 @@ from typing import Any
 from gxsim.analysis.inputs.input_date import InputDate
 from gxsim.commands.capacity.forecast.dates import ForecastStart, first_day_of, parse_start
 from gxsim.commands.capacity.forecast.plan.orders import OrderTerms, parse_order_terms
-from gxsim.commands.capacity.forecast.plan.peak_days import bill_peaks_by_day
+from gxsim.commands.capacity.forecast.plan.spending import bill_peaks_by_day
 from gxsim.commands.capacity.forecast.plan.steps import CapacityPlan
 from gxsim.commands.capacity.forecast.timeline import DemandTimeline, EventKind, is_dated, parse_timelines
 from gxsim.errors import Argument, ScenarioError

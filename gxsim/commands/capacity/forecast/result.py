@@ -10,12 +10,12 @@ from gxsim.analysis.base.fix_table import tabulate_fixes
 from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.inputs.input_summary import InputSummary
-from gxsim.commands.capacity.forecast import storage_tables
 from gxsim.commands.capacity.forecast.capacity_forecast import CapacityForecast
 from gxsim.commands.capacity.forecast.dates import ForecastStart
 from gxsim.commands.capacity.forecast.growth import PodGrowthForecast
 from gxsim.commands.capacity.forecast.load_growth import LoadForecast
 from gxsim.commands.capacity.forecast.plan.steps import PLAN, CapacityPlan, PlanStep
+from gxsim.commands.capacity.forecast.storage_tables import list_storage_tables
 from gxsim.commands.capacity.forecast.trends import TrendForecast
 from gxsim.commands.capacity.forecast.urgency import find_filling, has_any_date, judge_storage
 from gxsim.kube.state.volume_nodes import may_be_on_other_disks
@@ -76,13 +76,13 @@ class StorageForecast(CommandResult):
     """
 
     levels: Forecast
-    purchases: Sequence[Purchase]
-    moves: Sequence[VolumeMove]
-    exposures: Sequence[Exposure]
-    second_losses: Sequence[DoubleDiskFailure]
-    statements: Sequence[StatementCheck]
-    growth: Sequence[TrafficGrowth]
-    from_traffic: bool
+    purchases: Sequence[Purchase] = ()
+    moves: Sequence[VolumeMove] = ()
+    exposures: Sequence[Exposure] = ()
+    second_losses: Sequence[DoubleDiskFailure] = ()
+    statements: Sequence[StatementCheck] = ()
+    growth: Sequence[TrafficGrowth] = ()
+    from_traffic: bool = False
     beginning: InputSummary
     outages: Sequence[FullDiskOutage] = ()
     lost_standbys: Sequence[LostStandby] = ()
@@ -185,15 +185,6 @@ class StorageForecast(CommandResult):
             *(self.capacity.tables.values() if self.capacity else ()),
             *([self.trends.table] if self.trends else ()),
             *([PLAN.build(step.row for step in self.trend_steps)] if self.trends and not self.plan else ()),
-            storage_tables.disks_table(self.levels, self.assumes),
-            storage_tables.levels_table(self.levels),
-            storage_tables.purchases_table(self.purchases),
-            storage_tables.moves_table(self.moves),
-            storage_tables.exposures_table(self.exposures),
-            storage_tables.second_losses_table(self.second_losses),
-            storage_tables.statements_table(self.statements),
-            storage_tables.growth_by_traffic_table(self.growth),
-            storage_tables.failing_services_table(self.outages, self.levels),
-            storage_tables.lost_standbys_table(self.lost_standbys),
+            *list_storage_tables(self),
             self.fixes,
         )

@@ -1,7 +1,7 @@
 """The result tables of a storage forecast."""
 
-from collections.abc import Iterable, Mapping, Sequence
-from typing import Annotated
+from collections.abc import Iterable, Iterator, Sequence
+from typing import TYPE_CHECKING, Annotated
 
 import numpy as np
 from msgspec import structs
@@ -14,9 +14,10 @@ from gxsim.simulation.storage.growth_drivers import TrafficGrowth
 from gxsim.simulation.storage.rpo_rto import DoubleDiskFailure, Exposure
 from gxsim.simulation.storage.statements import StatementCheck
 
+if TYPE_CHECKING:
+    from gxsim.commands.capacity.forecast.result import StorageForecast
+
 QUANTILE_NAMES = tuple(f"p{100 * quantile:.0f}" for quantile in QUANTILES)
-
-
 GIVEN_BY = ("gxsim forecast",)
 MinDowntime = Annotated[float | None, "Minimum downtime of the pod"]
 MaxDowntime = Annotated[float | None, "Maximum downtime of the pod"]
@@ -51,19 +52,6 @@ class DiskForecastRow(SizedStorageRow, frozen=True):
 
 
 DISKS = TableSchema.of(DiskForecastRow, "disks", given_by=GIVEN_BY)
-
-
-class StorageLevelRow(Row, frozen=True):
-    """What each disk and volume holds on some days of the forecast."""
-
-    name: Annotated[str, "Name of the disk or volume"]
-    day: Annotated[float, "Day of the forecast"]
-    p10_bytes: Annotated[float | None, "What it holds then; 10th percentile"]
-    p50_bytes: Annotated[float | None, "What it holds then; 50th percentile"]
-    p90_bytes: Annotated[float | None, "What it holds then; 90th percentile"]
-
-
-LEVELS = TableSchema.of(StorageLevelRow, "levels", given_by=GIVEN_BY)
 
 
 class ResizeRow(SizedStorageRow, frozen=True):
@@ -195,6 +183,22 @@ class TrafficGrowthRow(Row, frozen=True):
 GROWTH_BY_TRAFFIC = TableSchema.of(TrafficGrowthRow, "growth_by_traffic", given_by=GIVEN_BY)
 
 
+def list_storage_tables(result: StorageForecast) -> list[Table]:
+    """Build the tables on the disks and volumes of *result*."""
+    levels = result.levels
+    return [
+        _table(DISKS, (_build_disk_row(levels, i, result.assumes.get(i, ())) for i in range(len(levels.rows)))),
+        _table(PURCHASES, map(_build_resize_row, result.purchases)),
+        _table(MOVES, map(_build_move_row, result.moves)),
+        _table(EXPOSURES, map(_build_exposure_row, result.exposures)),
+        _table(SECOND_LOSSES, map(_build_second_failure_row, result.second_losses)),
+        STATEMENTS.build(map(_build_statement_row, result.statements)),
+        GROWTH_BY_TRAFFIC.build(map(_build_growth_row, result.growth)),
+        FAILING_SERVICES.build(_list_service_rows(result.outages, levels)),
+        _table(LOST_STANDBYS, map(_build_standby_row, result.lost_standbys)),
+    ]
+
+
 def _table[R: Row](schema: TableSchema[R], rows: Iterable[R]) -> Table[R]:
     """Build a table from *rows*, converting NaN (unknown) to None."""
     known = []
@@ -209,167 +213,116 @@ def _quantile_cells(name: str, values: Iterable[float]) -> dict[str, float]:
     return {f"{quantile}_{name}": float(value) for quantile, value in zip(QUANTILE_NAMES, values, strict=True)}
 
 
-def disks_table(levels: Forecast, assumes: Mapping[int, Sequence[str]]) -> Table[DiskForecastRow]:
-    """Build the table of when each disk or volume is nearly full and full.
-
-    *assumes* holds the assumptions behind each row of *levels*, by its index.
-    """
-    rows = [
-        DiskForecastRow(
-            name=row.name,
-            kind=row.kind,
-            node=row.node,
-            size_bytes=row.size_bytes,
-            promised_bytes=row.promised_bytes,
-            holds=", ".join(row.holds),
-            assumes=", ".join(assumes.get(i, ())),
-            **_quantile_cells("alert_days", levels.dates[0, i]),
-            **_quantile_cells("full_days", levels.dates[1, i]),
-            full_probability=float(levels.reached[1, i]),
-        )
-        for i, row in enumerate(levels.rows)
-    ]
-    return _table(DISKS, rows)
-
-
-def levels_table(levels: Forecast) -> Table[StorageLevelRow]:
-    """Build the table of the bytes used on each disk or volume on selected days."""
-    rows = [
-        StorageLevelRow(name=row.name, day=float(day), **_quantile_cells("bytes", levels.levels_bytes[i, shown]))
-        for i, row in enumerate(levels.rows)
-        for shown, day in enumerate(levels.shown_days)
-    ]
-    return _table(LEVELS, rows)
-
-
-def purchases_table(purchases: Sequence[Purchase]) -> Table[ResizeRow]:
-    """Build the table of the disks and volumes to resize, with their deadlines."""
-    rows = [
-        ResizeRow(
-            name=purchase.row.name,
-            kind=purchase.row.kind,
-            node=purchase.row.node,
-            size_bytes=purchase.row.size_bytes,
-            by_days=purchase.by_days,
-            needed_bytes=purchase.needed_bytes,
-            why=purchase.why,
-            least_away_s=purchase.move.downtime_s[0] if purchase.move else None,
-            most_away_s=purchase.move.downtime_s[1] if purchase.move else None,
-        )
-        for purchase in purchases
-    ]
-    return _table(PURCHASES, rows)
-
-
-def moves_table(moves: Sequence[VolumeMove]) -> Table[VolumeMoveRow]:
-    """Build the table of the copy time and downtime for moving each volume that cannot be expanded."""
-    rows = [
-        VolumeMoveRow(
-            claim=move.claim,
-            level_bytes=move.level_bytes,
-            least_copy_s=move.copy_s[0],
-            most_copy_s=move.copy_s[1],
-            restart_s=move.restart_s,
-            least_away_s=move.downtime_s[0],
-            most_away_s=move.downtime_s[1],
-        )
-        for move in moves
-    ]
-    return _table(MOVES, rows)
-
-
-def exposures_table(exposed: Sequence[Exposure]) -> Table[DataExposureRow]:
-    """Build the table of RPO, RTO and under-replicated time, by stateful workload and kind of failure."""
-    rows = []
-    for exposure in exposed:
-        cells: dict[str, float] = {}
-        for name in ("lost_s", "outage_s", "exposed_s"):
-            cells |= _quantile_cells(name, np.quantile(getattr(exposure, name), QUANTILES, method="inverted_cdf"))
-        row = DataExposureRow(
-            workload=f"{exposure.namespace}/{exposure.workload}",
-            variant=exposure.store.name,
-            in_force=exposure.store.in_force,
-            loss=exposure.loss,
-            how=exposure.how,
-            **cells,
-        )
-        rows.append(row)
-    return _table(EXPOSURES, rows)
-
-
-def second_losses_table(losses: Sequence[DoubleDiskFailure]) -> Table[SecondFailureRow]:
-    """Build the table of what is lost if a second disk fails before the first is restored."""
-    rows = (
-        SecondFailureRow(
-            first=loss.first,
-            second=loss.second,
-            probability=loss.probability,
-            exposed_s=loss.exposed_s,
-            gone_together=", ".join(loss.gone_together),
-            gone_with_first=", ".join(loss.gone_with_first),
-            gone_with_second=", ".join(loss.gone_with_second),
-            quorums=", ".join(loss.quorums),
-            perhaps_gone=", ".join(loss.perhaps_gone),
-        )
-        for loss in losses
+def _build_disk_row(levels: Forecast, index: int, assumes: Sequence[str]) -> DiskForecastRow:
+    disk = levels.rows[index]
+    return DiskForecastRow(
+        name=disk.name,
+        kind=disk.kind,
+        node=disk.node,
+        size_bytes=disk.size_bytes,
+        promised_bytes=disk.promised_bytes,
+        holds=", ".join(disk.holds),
+        assumes=", ".join(assumes),
+        **_quantile_cells("alert_days", levels.dates[0, index]),
+        **_quantile_cells("full_days", levels.dates[1, index]),
+        full_probability=float(levels.reached[1, index]),
     )
-    return _table(SECOND_LOSSES, rows)
 
 
-def failing_services_table(disk_outages: Sequence[FullDiskOutage], levels: Forecast) -> Table[FullDiskServiceRow]:
-    """Build the table of the Services that are down or at risk when a disk or volume is full."""
-    return FAILING_SERVICES.build(
+def _build_resize_row(purchase: Purchase) -> ResizeRow:
+    return ResizeRow(
+        name=purchase.row.name,
+        kind=purchase.row.kind,
+        node=purchase.row.node,
+        size_bytes=purchase.row.size_bytes,
+        by_days=purchase.by_days,
+        needed_bytes=purchase.needed_bytes,
+        why=purchase.why,
+        least_away_s=purchase.move.downtime_s[0] if purchase.move else None,
+        most_away_s=purchase.move.downtime_s[1] if purchase.move else None,
+    )
+
+
+def _build_move_row(move: VolumeMove) -> VolumeMoveRow:
+    return VolumeMoveRow(
+        claim=move.claim,
+        level_bytes=move.level_bytes,
+        least_copy_s=move.copy_s[0],
+        most_copy_s=move.copy_s[1],
+        restart_s=move.restart_s,
+        least_away_s=move.downtime_s[0],
+        most_away_s=move.downtime_s[1],
+    )
+
+
+def _build_exposure_row(exposure: Exposure) -> DataExposureRow:
+    cells: dict[str, float] = {}
+    for name in ("lost_s", "outage_s", "exposed_s"):
+        cells |= _quantile_cells(name, np.quantile(getattr(exposure, name), QUANTILES, method="inverted_cdf"))
+    return DataExposureRow(
+        workload=f"{exposure.namespace}/{exposure.workload}",
+        variant=exposure.store.name,
+        in_force=exposure.store.in_force,
+        loss=exposure.loss,
+        how=exposure.how,
+        **cells,
+    )
+
+
+def _build_second_failure_row(loss: DoubleDiskFailure) -> SecondFailureRow:
+    return SecondFailureRow(
+        first=loss.first,
+        second=loss.second,
+        probability=loss.probability,
+        exposed_s=loss.exposed_s,
+        gone_together=", ".join(loss.gone_together),
+        gone_with_first=", ".join(loss.gone_with_first),
+        gone_with_second=", ".join(loss.gone_with_second),
+        quorums=", ".join(loss.quorums),
+        perhaps_gone=", ".join(loss.perhaps_gone),
+    )
+
+
+def _list_service_rows(outages: Sequence[FullDiskOutage], levels: Forecast) -> Iterator[FullDiskServiceRow]:
+    return (
         FullDiskServiceRow(name=levels.rows[i].name, service=service, state=STATES[state], what=outage.what)
-        for outage in disk_outages
+        for outage in outages
         for i in outage.rows
         for state, services in ((FAILS, outage.fails), (MAY_FAIL, outage.may_fail))
         for service in services
     )
 
 
-def lost_standbys_table(standbys: Sequence[LostStandby]) -> Table[LostStandbyRow]:
-    """Build the table of when retained WAL fills a primary's storage after its standby fails."""
-    rows = [
-        LostStandbyRow(
-            workload=standby.workload,
-            claim=standby.claim,
-            node=standby.node,
-            least_wal_bytes=float(standby.wal_per_day_bytes[0]),
-            most_wal_bytes=float(standby.wal_per_day_bytes[1]),
-            **_quantile_cells("claim_full_days", standby.claim_days),
-            **_quantile_cells("disk_full_days", standby.disk_days),
-        )
-        for standby in standbys
-    ]
-    return _table(LOST_STANDBYS, rows)
-
-
-def statements_table(findings: Sequence[StatementCheck]) -> Table[StatementRow]:
-    """Build the table that compares documented values with those derived from the Model."""
-    return STATEMENTS.build(
-        StatementRow(
-            text=finding.statement.text,
-            source=finding.statement.source,
-            stated=finding.stated,
-            derived=finding.derived,
-            arithmetic=finding.arithmetic,
-            verdict=finding.verdict,
-        )
-        for finding in findings
+def _build_standby_row(standby: LostStandby) -> LostStandbyRow:
+    return LostStandbyRow(
+        workload=standby.workload,
+        claim=standby.claim,
+        node=standby.node,
+        least_wal_bytes=float(standby.wal_per_day_bytes[0]),
+        most_wal_bytes=float(standby.wal_per_day_bytes[1]),
+        **_quantile_cells("claim_full_days", standby.claim_days),
+        **_quantile_cells("disk_full_days", standby.disk_days),
     )
 
 
-def growth_by_traffic_table(growth: Sequence[TrafficGrowth]) -> Table[TrafficGrowthRow]:
-    """Build the table that compares configured daily growth with that derived from write traffic."""
-    return GROWTH_BY_TRAFFIC.build(
-        TrafficGrowthRow(
-            name=coupling.growth.name,
-            workload=f"{coupling.growth.namespace}/{coupling.growth.workload}",
-            writes_per_day=coupling.writes_per_day,
-            least_stated_bytes=coupling.growth.per_day_bytes[0],
-            most_stated_bytes=coupling.growth.per_day_bytes[1],
-            least_by_traffic_bytes=coupling.by_traffic_bytes[0],
-            most_by_traffic_bytes=coupling.by_traffic_bytes[1],
-        )
-        for coupling in growth
+def _build_statement_row(finding: StatementCheck) -> StatementRow:
+    return StatementRow(
+        text=finding.statement.text,
+        source=finding.statement.source,
+        stated=finding.stated,
+        derived=finding.derived,
+        arithmetic=finding.arithmetic,
+        verdict=finding.verdict,
+    )
+
+
+def _build_growth_row(coupling: TrafficGrowth) -> TrafficGrowthRow:
+    return TrafficGrowthRow(
+        name=coupling.growth.name,
+        workload=f"{coupling.growth.namespace}/{coupling.growth.workload}",
+        writes_per_day=coupling.writes_per_day,
+        least_stated_bytes=coupling.growth.per_day_bytes[0],
+        most_stated_bytes=coupling.growth.per_day_bytes[1],
+        least_by_traffic_bytes=coupling.by_traffic_bytes[0],
+        most_by_traffic_bytes=coupling.by_traffic_bytes[1],
     )

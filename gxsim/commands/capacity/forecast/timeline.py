@@ -165,13 +165,6 @@ class DemandTimeline:
         return [format_growth(name, factor) for name, factor in factors.items() if factor > 1] or ["0%"]
 
 
-class TimelineRange(NamedTuple):
-    """The ``likely`` timeline, and the low and the high one as ``ends`` if any rate is a range."""
-
-    likely: DemandTimeline
-    ends: tuple[DemandTimeline, ...] = ()
-
-
 def is_dated(argument: str, value: object) -> bool:
     """Return True if the *value* of *argument* ends in a date, or in what is meant as one."""
     _, at, when = str(value).rpartition("@")
@@ -186,8 +179,11 @@ def is_dated(argument: str, value: object) -> bool:
 
 def parse_timelines(
     argument: str, texts: Sequence[str], changes: Mapping[str, Sequence[str]], start: date
-) -> TimelineRange:
-    """Parse the *texts* of the *argument* ``growth`` or ``load``, and the dated *changes*. Raises ScenarioError."""
+) -> tuple[DemandTimeline, tuple[DemandTimeline, ...]]:
+    """Parse the *texts* of the *argument* ``growth`` or ``load``, and the dated *changes*. Raises ScenarioError.
+
+    Return the likely timeline, and also the low and the high one if any rate is a range.
+    """
     peaks = tuple(_parse_peak(Argument(argument, text), start) for text in texts if is_dated(argument, text))
     ranges: dict[str, RateRange] = {}
     for text in texts:
@@ -208,7 +204,7 @@ def parse_timelines(
         DemandTimeline(rates=rates, peaks=peaks, changes=dated, is_load=argument == "load")
         for rates in zip(*ranges.values(), strict=True)
     )
-    return TimelineRange(likely, () if low == high else (low, high))
+    return likely, () if low == high else (low, high)
 
 
 def repeated_scope_error(where: Argument, name: str) -> ScenarioError:

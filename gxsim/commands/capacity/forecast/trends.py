@@ -27,21 +27,25 @@ from gxsim.commands.capacity.forecast.measured_load import (
     UnplannedGrowth,
     look_up_planned_percent,
 )
-from gxsim.commands.capacity.forecast.memory_series import list_container_memory, list_node_memory
 from gxsim.commands.capacity.forecast.plan.steps import Cause, CauseKind, PlanStep, StepKind
 from gxsim.commands.capacity.forecast.plan.storage import round_size
 from gxsim.commands.capacity.forecast.rates import GrowthRate
 from gxsim.commands.capacity.forecast.urgency import SOON_DAYS
 from gxsim.kube.datastores.store import DataLimits
+from gxsim.kube.demand.containers import find_memory_peaks
 from gxsim.kube.demand.workloads import get_demand
 from gxsim.kube.kubelet.disks import NETWORK, disk_bytes
-from gxsim.kube.state import ClusterState
+from gxsim.kube.kubelet.memory import pod_memory
+from gxsim.kube.state import MEMORY, ClusterState
+from gxsim.kube.state.ownership import pod_workload_key
+from gxsim.kube.state.usage import PodUsage
 from gxsim.loader.case import Case
 from gxsim.model.base.notes import Note
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.catalogue.volume_size_fields import SizeField, find_size_field
-from gxsim.model.k8s.metrics import MetricSeries
+from gxsim.model.k8s.cluster import POD_REPLACING_KINDS
+from gxsim.model.k8s.metrics import WHOLE_POD, ContainerUsage, MetricSeries
 from gxsim.model.spec.model import Model
 from gxsim.simulation.results.overloads import Resource, Shortage
 from gxsim.simulation.storage.bounded_growth import find_ceiling_bytes
@@ -61,6 +65,8 @@ FULL_WITHIN_DAYS = 14
 UNDECIDED_SHARE = 0.5  # of a disk, above which too short a history leaves the answer open
 SHARED_DISK_RATIO = 1.5  # a file system this much larger than its local PVC holds other data too
 NEAR_SHARE = 0.95  # of a limit; a series that has come this close may reach it without any growth
+WARM_UP_S = 3600.0  # assumed: heaps and caches fill for this long after a container starts
+RESTART_SHARE = 0.5  # assumed: a container whose memory falls below this share between two samples has restarted
 
 
 class TrendRow(Row, frozen=True):
@@ -159,10 +165,6 @@ class TrendLimit:
     def peak_share(self) -> float:
         """The observed maximum as a share of today's limit."""
         return self.maximum / self.limit if self.limit else math.inf
-
-    @property
-    def is_latest_rise(self) -> bool:
-        return self.trend is not None and self.trend.rise_s > 0
 
     @property
     def is_too_short(self) -> bool:
@@ -334,7 +336,7 @@ def _to_row(limit: TrendLimit) -> TrendRow:
         probable_days=probable,
         latest_days=latest,
         maximum=limit.maximum,
-        is_latest_rise=limit.is_latest_rise,
+        is_latest_rise=limit.trend is not None and limit.trend.rise_s > 0,
     )
 
 
@@ -347,7 +349,7 @@ def forecast_trends(
     """
     state, model = today.state, today.case.model
     limits = [*find_storage_limits(state, today.case), *_find_inode_limits(state, model)]
-    limits += _find_memory_limits(state, model)
+    limits += [*_find_container_limits(state), *_find_node_memory_limits(state, model)]
     planned = None if rates is None else look_up_planned_percent(rates, state.cluster)
     loads, unplanned = _find_load_limits(today, namespace, planned) if state.cluster.measured.cpu_series else ([], [])
     limits += loads
@@ -427,15 +429,6 @@ def _fit(kind: LimitKind, ref: ObjectRef, series: MetricSeries, limit: float, wa
     return TrendLimit(kind=kind, object=ref, level=level, limit=float(limit), trend=trend, history=series)
 
 
-def _find_memory_limits(state: ClusterState, model: Model) -> Iterator[TrendLimit]:
-    """Yield the trend of each measured container, and of the pods of each node together."""
-    for memory in list_container_memory(state):
-        limit = _fit(LimitKind.MEMORY, memory.object, memory.used, memory.limit_bytes, memory.warm_unix_s)
-        yield replace(limit, container=memory.container, fills_node=memory.fills_node)
-    for memory in list_node_memory(state, model):
-        yield _fit(LimitKind.NODE_MEMORY, memory.object, memory.used, memory.limit_bytes, memory.warm_unix_s)
-
-
 def _find_load_limits(
     today: Placed, namespace: str, planned: PlannedPercent | None
 ) -> tuple[list[TrendLimit], list[UnplannedGrowth]]:
@@ -497,3 +490,52 @@ def _search_limits(today: Placed, scope: LoadScope, trend: Trend | None, budget:
                 notes=load.notes,
                 capacity_range=load.range if situation == NOW else None,
             )
+
+
+def _find_container_limits(state: ClusterState) -> Iterator[TrendLimit]:
+    """Yield each measured container, in the pod where it is highest. Without a limit, it can fill the largest node."""
+    node_bytes = int(state.allocatable[:, MEMORY].max(initial=0)) or math.inf
+    keys = {workload.full_key for workload in state.cluster.workloads}
+    for workload in state.cluster.workloads:
+        usage = state.cluster.measured.table.get(workload.key)
+        if usage is None or workload.kind not in POD_REPLACING_KINDS or workload.owner_key in keys:
+            continue
+        for name, peak in find_memory_peaks(usage, workload.template).items():
+            measured = usage.pod if peak.is_assumed else usage.containers.get(name, usage.pod)
+            limit_bytes = peak.limit_bytes if name == WHOLE_POD else min(peak.limit_bytes, node_bytes)
+            if measured.memory and limit_bytes < math.inf:
+                warm_unix_s = _find_start_unix_s(measured) + WARM_UP_S
+                limit = _fit(LimitKind.MEMORY, ObjectRef(*workload.full_key), measured.memory, limit_bytes, warm_unix_s)
+                yield replace(limit, container=name, fills_node=limit_bytes < peak.limit_bytes)
+
+
+def _find_node_memory_limits(state: ClusterState, model: Model) -> Iterator[TrendLimit]:
+    """Yield the sum of today's pods on each node, with its allocatable memory. Pods of unknown usage count as 0.
+
+    A node is left out if the limits of its pods keep them from filling it.
+    """
+    measured, usage = state.cluster.measured, PodUsage(model.usage)
+    if len(measured.memory_times_s) < 2 or state.cluster.has_placeholder_nodes:
+        return
+    starts_unix_s = {key: _find_start_unix_s(workload.pod) for key, workload in measured.table.items()}
+    limit_bytes = np.array([pod_memory(template, None).limit_bytes for template in state.templates])
+    for node in np.flatnonzero(state.node_exists & (state.allocatable[:, MEMORY] > 0)).tolist():
+        pods = np.flatnonzero(state.pod_active & (state.pod_node == node)).tolist()
+        if limit_bytes[state.pod_template[pods]].sum() <= state.allocatable[node, MEMORY]:
+            continue
+        used_bytes = usage.sum_memory(state, pods)
+        if len(used_bytes) > 1:
+            start_unix_s = max(starts_unix_s.get(pod_workload_key(state, pod), -math.inf) for pod in pods)
+            ref, used = ObjectRef("Node", "", state.nodes[node].name), MetricSeries(measured.memory_times_s, used_bytes)
+            yield _fit(LimitKind.NODE_MEMORY, ref, used, state.allocatable[node, MEMORY], start_unix_s + WARM_UP_S)
+
+
+def _find_start_unix_s(usage: ContainerUsage) -> float:
+    """Return when the container last started in the pod that ends highest: at its first sample, or its last restart."""
+    if not usage.memory_by_pod:
+        return -math.inf
+    end_s = max(series.times_s[-1] for series in usage.memory_by_pod.values())
+    latest = (series for series in usage.memory_by_pod.values() if series.times_s[-1] > end_s - WARM_UP_S)
+    times_s, used_bytes = max(latest, key=lambda series: series.values[-1])
+    restarts = np.flatnonzero(used_bytes[1:] < RESTART_SHARE * used_bytes[:-1])
+    return float(times_s[restarts[-1] + 1] if len(restarts) else times_s[0])

@@ -8,8 +8,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.capacity.sizing.fewest_nodes import ConsolidationSearch
-from gxsim.analysis.capacity.sizing.repacking import unbind_movable_pods
+from gxsim.analysis.capacity.sizing.repacking import ConsolidationSearch, unbind_movable_pods
 from gxsim.analysis.fit.displaced_pods import belongs_to_node
 from gxsim.analysis.fit.packing.exact_placement import ExactPlacementSolver
 from gxsim.analysis.fit.packing.groups import Floats, Ints, build_packing_problem

@@ -1,11 +1,10 @@
 """Turn the plan of ``size`` into advice. Only nodes that its search has added or drained as printed are a ``Fix``."""
 
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass
 
 from msgspec import structs
 
-from gxsim.analysis.advice.candidate import TrialFinding, draft_fix
+from gxsim.analysis.advice.candidate import TrialFinding, draft_fix, read_measure
 from gxsim.analysis.advice.question import ChangedCluster, Question, TrialReply
 from gxsim.analysis.advice.try_fix import TrialBudget, try_fix
 from gxsim.analysis.base.change import Change
@@ -23,9 +22,11 @@ from gxsim.analysis.capacity.pending_findings import (
     list_pending_findings,
     measure_pending_again,
 )
+from gxsim.analysis.capacity.sizing.after_rollouts import ROLLOUT_SHORTAGES, LastingPlan, RolloutRisk
 from gxsim.analysis.capacity.sizing.load_changes import LOAD_CHANGES, LoadChanges
 from gxsim.analysis.capacity.sizing.mix_table import MIXES, MixRow
-from gxsim.analysis.capacity.sizing.result import REMOVED, SCHEDULED, Sizing
+from gxsim.analysis.capacity.sizing.result import PREEMPTING, REMOVED, SCHEDULED, Sizing
+from gxsim.analysis.capacity.sizing.surplus_tables import NODE_COUNT, CountReason
 from gxsim.analysis.edits.edits import list_changes
 from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
@@ -33,9 +34,9 @@ from gxsim.analysis.placement.admission_denials import describe_quota_limits
 from gxsim.analysis.placement.cost import compute_saving, summarise_cost
 from gxsim.analysis.placement.place import place_case
 from gxsim.analysis.placement.scale_down import predict_remaining_nodes
+from gxsim.analysis.remediation.fixes import Shorthand, list_fix_changes, replicated_workloads
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.commands.capacity.size.concerns import SizeConcern
-from gxsim.commands.capacity.size.large_pod_fixes import advise_on_large_pods
 from gxsim.commands.capacity.size.preconditions import (
     advise_on_obstacles,
     advise_on_prices,
@@ -48,41 +49,41 @@ from gxsim.commands.capacity.size.resilience_table import (
     format_monthly_cost,
     is_mix_brief,
     list_new_nodes,
+    total_monthly_cost,
 )
 from gxsim.loader.case import Case
 from gxsim.loader.node_pools.membership import name_pools
 from gxsim.loader.nodes.prices import format_money
 from gxsim.util.sentences import NamedNode, Option, Sentence, gxsim_command, join_sentences
-from gxsim.util.units import counted
+from gxsim.util.units import counted, listed
 
 ADDED_NODES = Measure(MIXES.name, "nodes", (("plan", SCHEDULED),))
+# They take further changes. The first answers the question of ``size`` again, and the second only builds its input.
+AskAgain = Callable[[Sequence[Change]], Sizing]
+ChangeAgain = Callable[[Sequence[Change]], Case]
+
+LARGE_PODS = (SizeConcern.LARGE_PODS,)
+MAX_NAMES = 3
+EVICTIONS = "The pods that they preempt restart on other nodes."
 
 
-@dataclass(frozen=True)
-class SizeQuestion:
-    """The question of ``size``. With further changes, *ask* answers it again, and *change* only builds its input."""
-
-    ask: Callable[[Sequence[Change]], Sizing]
-    change: Callable[[Sequence[Change]], Case]
-
-
-def find_fixes(result: Sizing, question: SizeQuestion) -> list[Fix]:
-    """Return all rows of the table ``fixes`` for the *result* of *question*."""
+def find_fixes(result: Sizing, ask_again: AskAgain, change_again: ChangeAgain) -> list[Fix]:
+    """Return all rows of the table ``fixes`` for *result*."""
     fixes = [*advise_on_obstacles(result), *list_first_steps(result)]
     if result.lacks_n_minus_1:
-        fixes += _advise_on_node_failure(result, question)
+        fixes += _advise_on_node_failure(result, change_again)
     elif result.load_changes and result.load_changes.raises:
-        fixes += _advise_on_load(result, result.load_changes, question)
+        fixes += _advise_on_load(result, result.load_changes, ask_again)
     elif result.records_of(SCHEDULED) or result.replaced_pool:
-        fixes += _advise_on_addition(result, question)
+        fixes += _advise_on_addition(result, ask_again)
     if result.records_of(REMOVED):
         scale_down = _advise_on_scale_down(result)
         fixes += [scale_down] if scale_down else [*list_steps_before_removal(result), _advise_on_removal(result)]
-    fixes += [*advise_on_large_pods(result), *advise_on_prices(result), *list_gap_needs(result.beginning)]
+    fixes += [*_advise_on_large_pods(result), *advise_on_prices(result), *list_gap_needs(result.beginning)]
     return fixes if result.state is None else shorten_nodes_in_fixes(fixes, result.state)
 
 
-def _advise_on_addition(result: Sizing, question: SizeQuestion) -> Iterator[Fix]:
+def _advise_on_addition(result: Sizing, ask_again: AskAgain) -> Iterator[Fix]:
     """Yield the nodes to add, after any moves or setting that would spare them."""
     added, subjects = result.records_of(SCHEDULED), (SizeConcern.ADDITION,)
     if result.state is None:
@@ -93,7 +94,7 @@ def _advise_on_addition(result: Sizing, question: SizeQuestion) -> Iterator[Fix]
     if not result.present:
         yield Fix(Label.TO_DO, "Create " + _describe_nodes(added) + ".", subjects)
         return
-    cheaper = [*advise_on_moves(result.moves, SizeConcern.ADDITION), *_try_setting(result, question)]
+    cheaper = [*advise_on_moves(result.moves, SizeConcern.ADDITION), *_try_setting(result, ask_again)]
     yield from cheaper
     changes, action = list_new_nodes(added), ("Otherwise, add " if cheaper else "Add ") + _describe_nodes(added)
     is_doubtful = result.depends_on_order or result.overload or (result.verification and result.verification.added)
@@ -124,7 +125,7 @@ def _describe_replacement(result: Sizing) -> str:
     return f"{start} {drain} Only then add {describe_mix(spares)}, which must be empty for a failure."
 
 
-def _try_setting(result: Sizing, question: SizeQuestion) -> Iterator[Fix]:
+def _try_setting(result: Sizing, ask_again: AskAgain) -> Iterator[Fix]:
     """Yield the setting that lifts the limit behind the new nodes, unless it fails to spare any."""
     if result.limit is None or result.limit.setting is None or result.changed is None:
         return
@@ -136,7 +137,7 @@ def _try_setting(result: Sizing, question: SizeQuestion) -> Iterator[Fix]:
     )
 
     def ask(changed: ChangedCluster) -> TrialReply:
-        again = question.ask(changed.changes)
+        again = ask_again(changed.changes)
         return TrialReply(tables_by_name(again.mixes), again.verdict)
 
     trial = Question(result.changed, TrialReply(tables_by_name(result.mixes), result.verdict), ask)
@@ -149,7 +150,7 @@ def _afford_search(result: Sizing) -> TrialBudget:
     return TrialBudget() if is_small else TrialBudget(failure_runs=0, questions=1)
 
 
-def _advise_on_node_failure(result: Sizing, question: SizeQuestion) -> Iterator[Fix]:
+def _advise_on_node_failure(result: Sizing, change_again: ChangeAgain) -> Iterator[Fix]:
     """Yield the setting or the nodes after which a node failure leaves no pod Pending, and how to go on."""
     proposal, state, case = result.pending_fix, result.state, result.changed
     assert state is not None
@@ -162,7 +163,7 @@ def _advise_on_node_failure(result: Sizing, question: SizeQuestion) -> Iterator[
         return
 
     def ask(changed: ChangedCluster) -> TrialReply:
-        again = question.change(changed.changes) if result.arguments.has_changes else changed.case
+        again = change_again(changed.changes) if result.arguments.has_changes else changed.case
         placed = place_case(scale_to_recorded_peak(again))
         return TrialReply(tables_by_name(measure_pending_again(placed.state, again.profile, changed.findings)))
 
@@ -175,7 +176,7 @@ def _advise_on_node_failure(result: Sizing, question: SizeQuestion) -> Iterator[
     yield from try_fix(trial, findings, choose_budget(state))
 
 
-def _advise_on_load(result: Sizing, load: LoadChanges, question: SizeQuestion) -> list[Fix]:
+def _advise_on_load(result: Sizing, load: LoadChanges, ask_again: AskAgain) -> list[Fix]:
     """Try the nodes, quotas and raises together, because the search has made them one after another."""
     added = result.records_of(SCHEDULED)
     raises = describe_raises(load.raises, Option("--table", LOAD_CHANGES.name))
@@ -193,7 +194,7 @@ def _advise_on_load(result: Sizing, load: LoadChanges, question: SizeQuestion) -
     )
 
     def ask(changed: ChangedCluster) -> TrialReply:
-        again = question.ask(changed.changes)
+        again = ask_again(changed.changes)
         if not again.is_enough or (again.load_changes and again.load_changes.raises):
             return TrialReply({}, measured={measure: None})
         left = len(again.load_changes.table) if again.load_changes else 0
@@ -257,3 +258,84 @@ def _advise_on_scale_down(result: Sizing) -> Fix | None:
     )
     subjects = (SizeConcern.REMOVAL, SizeConcern.SCALE_DOWN)
     return Fix(Label.TO_DO, text, subjects, commands=() if result.requests else (gxsim_command("whatif"),))
+
+
+def _advise_on_large_pods(result: Sizing) -> Iterator[Fix]:
+    """Yield the cheapest change after which large pods neither raise the count nor outlast it.
+
+    The search of ``size`` has scheduled each of these changes after its failures.
+    """
+    risk = result.rollout_risk
+    if result.preemption_saving:
+        yield _advise_on_saving(result, result.preemption_saving.workloads)
+    elif risk and risk.cheapest:
+        yield _advise_on_risk(result, risk, risk.cheapest)
+    elif risk:
+        names = listed(list(risk.shortages), MAX_NAMES)
+        text = f"Give {names} a higher PriorityClass or lower requests, or choose larger nodes. Then size again."
+        yield Fix(Label.TO_DO, text, LARGE_PODS)
+
+
+def _advise_on_saving(result: Sizing, workloads: Sequence[str]) -> Fix:
+    planned, needed = result.records_of(SCHEDULED), result.records_of(PREEMPTING)
+    nodes = f"plan {describe_priced_mix(needed)} instead" if needed else "add no node"
+    before, after = total_monthly_cost(planned), total_monthly_cost(needed)
+    gain = "then all pods still fit"
+    if before and after is not None:
+        gain += f", for {format_money(before - after, planned[0].currency)} a month less"
+    priorities = _list_priority_changes(result, workloads)
+    action = f"{_describe_priority(workloads)}, and {nodes}"
+    if not priorities or result.rests_on_other_changes:
+        return Fix(Label.TO_DO, f"{action}. {EVICTIONS}", LARGE_PODS)
+    new_nodes = list_new_nodes(needed) if result.needs_nodes else ()
+    measure = Measure(NODE_COUNT.name, "nodes", (("reason", CountReason.LARGE_POD.value),))
+    assert result.sized_node_count is not None
+    finding = MeasuredFinding(measure, read_measure(measure, tables_by_name(result.sized_node_count)), 0)
+    text = f"{action} ({gain}). {EVICTIONS}"
+    return Fix(Label.FIX, text, LARGE_PODS, changes=(*new_nodes, *priorities), findings=(finding,))
+
+
+def _advise_on_risk(result: Sizing, risk: RolloutRisk, plan: LastingPlan) -> Fix:
+    verb = "keep" if result.records_of(REMOVED) else "add"
+    more_nodes = f"{verb} {describe_priced_mix(plan.nodes)} beyond this plan" if plan.nodes else ""
+    action, remarks = more_nodes[:1].upper() + more_nodes[1:], []
+    if plan.preempting:
+        action = ", and ".join(filter(None, [_describe_priority(plan.preempting), more_nodes]))
+        remarks.append(EVICTIONS)
+        if risk.with_nodes:
+            remarks.append(f"Without the PriorityClass, it takes {counted(risk.with_nodes.count, 'more node')}.")
+    if plan.full_pools:
+        remarks.append(f"First raise the limit of node pool {listed(plan.full_pools, MAX_NAMES)}.")
+
+    priorities = _list_priority_changes(result, plan.preempting)
+    changes, left = priorities, plan.count
+    if result.present and not result.replaced_pool:  # No option adds nodes to those that replace others.
+        changes, left = (*_list_node_changes(result, plan.nodes), *priorities), 0
+    has_options = changes and len(priorities) == len(plan.preempting)
+    if not has_options or (left and not risk.with_nodes) or plan.full_pools or result.rests_on_other_changes:
+        return Fix(Label.TO_DO, " ".join([f"{action}.", *remarks]), LARGE_PODS)
+    finding = MeasuredFinding(Measure(ROLLOUT_SHORTAGES.name), len(risk.shortages), 0)
+    if risk.with_nodes:
+        finding = MeasuredFinding(Measure(ROLLOUT_SHORTAGES.name, "nodes_lacking"), risk.with_nodes.count, left)
+    text = " ".join([f"{action} (then all pods fit after rollouts and a failure).", *remarks])
+    return Fix(Label.FIX, text, LARGE_PODS, changes=changes, findings=(finding,))
+
+
+def _describe_priority(workloads: Sequence[str]) -> str:
+    return Remedy.HIGHER_PRIORITY.action.format(name=listed(workloads, len(workloads)))
+
+
+def _list_priority_changes(result: Sizing, workloads: Sequence[str]) -> tuple[Change, ...]:
+    """Return the options that raise the priority of *workloads*, or none unless each has a template to edit."""
+    assert result.changed is not None
+    cluster = result.changed.cluster
+    targets = [target for target in replicated_workloads(cluster) if target.key in workloads]
+    if {target.key for target in targets} != set(workloads):
+        return ()
+    return tuple(list_fix_changes((Shorthand(Remedy.HIGHER_PRIORITY, target) for target in targets), cluster))
+
+
+def _list_node_changes(result: Sizing, further: Sequence[MixRow]) -> tuple[Change, ...]:
+    """Return the options that give today's cluster the nodes of the plan, and the *further* ones."""
+    removals = (Change("remove_node", row.shape) for row in result.records_of(REMOVED))
+    return (*list_new_nodes([*result.records_of(SCHEDULED), *further]), *removals)

@@ -23,6 +23,7 @@ from gxsim.analysis.placement.price_basis import describe_spot_fix
 from gxsim.analysis.placement.refusal_fixes import advise_on_rejections
 from gxsim.analysis.placement.reserves import ReserveLevel
 from gxsim.analysis.remediation.proposal import Proposal
+from gxsim.analysis.remediation.propose import propose_for_unrelieved_overload
 from gxsim.analysis.runs.preemption import SHORTAGES
 from gxsim.analysis.targets.judge import Status
 from gxsim.commands.capacity.size.concerns import SizeConcern
@@ -37,6 +38,7 @@ from gxsim.model.spec.suite import Disruption
 from gxsim.simulation.reasons.pools import format_limit
 from gxsim.util.sentences import Command, Option, Sentence, gxsim_command
 from gxsim.util.units import counted, listed
+lazy from gxsim.analysis.advice.pending_fixes import propose_for_bound_pod
 
 MAX_LIMITS, MAX_NAMES = 3, 3
 SHAPE = Option("--shape")
@@ -80,7 +82,8 @@ def advise_on_obstacles(result: Sizing) -> Iterator[Fix]:
 
 
 def _advise_on_usage(result: Sizing) -> Iterator[Fix]:
-    decision = result.load_changes.proposal if result.load_changes else None
+    decisions = result.load_changes.decisions if result.load_changes else []
+    decision = propose_for_unrelieved_overload(decisions[0].cause) if decisions else None
     proposal = decision or (result.overload.proposal if result.overload else None)
     if proposal and not result.is_overloaded_for_lack_of_nodes:
         yield _from_proposal(SizeConcern.OVERLOAD, proposal)
@@ -149,7 +152,7 @@ def _advise_on_no_fit(result: Sizing, no_fit: NoFittingNodes) -> Iterator[Fix]:
         return
     selector = shortage.state.template_of(shortage.pods[0]).node_selector
     if not (selector and shortage.constraints & NODE_AFFINITY_CONSTRAINTS):
-        proposal = result.bound_pod_fix
+        proposal = propose_for_bound_pod(shortage, result.case.model) if result.case else None
         if proposal:
             yield _from_proposal(SizeConcern.NO_FIT, proposal)
         else:

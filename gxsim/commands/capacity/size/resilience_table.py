@@ -33,17 +33,19 @@ class ResilienceRow(Row, frozen=True):
     """With --resilience: the cheapest nodes that survive each failure; empty where none were found."""
 
     survive: Annotated[str, "The failure after which every pod still fits: none, node, node=2 or zone", "Survives"]
-    nodes: Annotated[int | None, "Total nodes, including existing ones", "Nodes"]
-    cost_per_month: Annotated[float | None, "What all of them cost in 730 hours; empty: unknown", "Cost per month"]
-    nodes_added: Annotated[int | None, "Nodes to add; negative: nodes to remove"]
-    cost_added_per_month: Annotated[float | None, "What those cost; negative: what is saved", "Change in cost"]
-    currency: Annotated[str, "Of both costs; empty where the prices name none"]
-    mix: Annotated[str, "The shapes to add with their zones, or the names of the nodes to remove", "Plan"]
-    proven: Annotated[bool | None, "Whether no cheaper packing exists; empty: not searched", "Proven"]
+    nodes: Annotated[int | None, "Total nodes, including existing ones", "Nodes"] = None
+    cost_per_month: Annotated[float | None, "What all of them cost in 730 hours; empty: unknown", "Cost per month"] = (
+        None
+    )
+    nodes_added: Annotated[int | None, "Nodes to add; negative: nodes to remove"] = None
+    cost_added_per_month: Annotated[float | None, "What those cost; negative: what is saved", "Change in cost"] = None
+    currency: Annotated[str, "Of both costs; empty where the prices name none"] = ""
+    mix: Annotated[str, "The shapes to add with their zones, or the names of the nodes to remove", "Plan"] = ""
+    proven: Annotated[bool | None, "Whether no cheaper packing exists; empty: not searched", "Proven"] = None
     limited_by: Annotated[
         str, "What prevents fewer nodes: a resource, a scheduler filter, a reserve, loss, or nodes that stay"
-    ]
-    why_not: Annotated[str, "If no plan was found: the failure, a workload that stays Pending, and why"]
+    ] = ""
+    why_not: Annotated[str, "If no plan was found: the failure, a workload that stays Pending, and why"] = ""
 
 
 RESILIENCE = TableSchema.of(ResilienceRow, "resilience", given_by=("gxsim size",))
@@ -119,7 +121,7 @@ def _build_resilience_row(
 ) -> ResilienceRow:
     """Build the row for the failure *survive*, which the cluster survives with *nodes*.
 
-    *added* and *removed* are rows of the ``mixes`` table, and *cells* are further cells of the row.
+    *added* and *removed* are rows of the ``mixes`` table.
     """
     prices, sign, changed = [*map(checked_price, nodes)], -1 if removed else 1, added or removed
     total, change = monthly_cost(prices), total_monthly_cost(changed)
@@ -135,23 +137,6 @@ def _build_resilience_row(
         mix=format_mix(added) if added else ", ".join(row.shape for row in removed),
         proven=proven,
         limited_by=limited_by,
-        why_not="",
-    )
-
-
-def _build_unreachable_row(survive: str, why_not: str) -> ResilienceRow:
-    """Build the row for a failure that no set of nodes was found to survive."""
-    return ResilienceRow(
-        survive=survive,
-        nodes=None,
-        cost_per_month=None,
-        nodes_added=None,
-        cost_added_per_month=None,
-        currency="",
-        mix="",
-        proven=None,
-        limited_by="",
-        why_not=why_not,
     )
 
 
@@ -164,7 +149,7 @@ def add_resilience_table(answer: Sizing, problem: SizingProblem) -> Sizing:
         except KeyboardInterrupt:
             level, is_interrupted = None, True
         if level is None:
-            rows.append(_build_unreachable_row(name, "the search was stopped" if is_interrupted else NO_ZONE))
+            rows.append(ResilienceRow(name, why_not="the search was stopped" if is_interrupted else NO_ZONE))
         else:
             levels[name], is_interrupted = replace(level, is_loss_asked=any(tolerance)), level.is_interrupted
             rows.append(_level_row(name, level))
@@ -194,7 +179,7 @@ def _level_row(name: str, level: Sizing) -> ResilienceRow:
     """Build the ``resilience`` row for the failure *name* from *level*, the nodes found to survive it."""
     state, limit = level.state, level.limit
     if state is None:
-        return _build_unreachable_row(name, explain_no_plan(level))
+        return ResilienceRow(name, why_not=explain_no_plan(level))
     return _build_resilience_row(
         name,
         [state.nodes[node] for node in np.flatnonzero(state.node_exists).tolist()],

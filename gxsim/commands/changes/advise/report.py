@@ -8,8 +8,8 @@ from math import isfinite
 from gxsim.analysis.base.fix_table import Fix, Label, list_fixes, select_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.capacity.load.load_result import NOW, format_multiple
-from gxsim.commands.capacity.forecast.wording.days import describe_day, format_day
 from gxsim.commands.capacity.forecast.wording.steps import name_storage
+from gxsim.commands.capacity.forecast.wording.times import describe_day, format_day
 from gxsim.commands.changes.advise.advise import Improvements
 from gxsim.commands.changes.advise.drawbacks import TIME_TO_FULL, ZONE_DOWNTIME, DrawbackRow
 from gxsim.commands.changes.advise.fixes import (

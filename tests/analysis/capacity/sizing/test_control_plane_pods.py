@@ -1,7 +1,7 @@
 """Which pods only another control-plane node would help."""
 
 import gxsim
-from gxsim.analysis.capacity.sizing.control_plane_pods import find_control_plane_pods
+from gxsim.analysis.capacity.sizing.unhelped_pods import find_control_plane_pods
 from gxsim.kube.state import pod_workload_key
 from tests.support import builders as b
 

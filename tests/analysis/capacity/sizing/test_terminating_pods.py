@@ -4,7 +4,7 @@ import pytest
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.capacity.sizing.terminating_pods import find_blocked_replacements
+from gxsim.analysis.capacity.sizing.unhelped_pods import find_blocked_replacements
 from gxsim.analysis.fit.sampling import FailureTolerance
 from gxsim.analysis.placement.place import place_case
 from tests.support import builders as b

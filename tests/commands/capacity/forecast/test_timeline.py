@@ -126,5 +126,5 @@ def test_only_a_date_after_the_at_sign_dates_a_change():
     ("text", "ends"), [("2%..2%..5%/month", [2, 5]), ("2%..5%..5%/month", [2, 5]), ("2%/month", [])]
 )
 def test_a_range_has_ends_even_if_one_is_the_likely_rate(text, ends):
-    timelines = parse_timelines("growth", [text], {}, date(2027, 1, 1))
-    assert [end.rates[0].percent for end in timelines.ends] == ends
+    _, timelines = parse_timelines("growth", [text], {}, date(2027, 1, 1))
+    assert [end.rates[0].percent for end in timelines] == ends

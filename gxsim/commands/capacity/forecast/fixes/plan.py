@@ -20,8 +20,8 @@ from gxsim.commands.capacity.forecast.fixes.subjects import Subject, step_key
 from gxsim.commands.capacity.forecast.load_growth import LoadForecast
 from gxsim.commands.capacity.forecast.measured_load import ADVISED_HISTORY_DAYS, MeasuredRate
 from gxsim.commands.capacity.forecast.plan.steps import PLAN, CapacityPlan, CauseKind, PlanStep, StepKind
-from gxsim.commands.capacity.forecast.wording.months import Calendar
 from gxsim.commands.capacity.forecast.wording.steps import describe_action, name_nodes
+from gxsim.commands.capacity.forecast.wording.times import Calendar
 from gxsim.loader.nodes.prices import format_money
 from gxsim.model.k8s.names import name_in
 from gxsim.util.sentences import Command, Option, Sentence, as_sentence, gxsim_command

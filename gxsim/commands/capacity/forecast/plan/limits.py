@@ -4,6 +4,7 @@ import math
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from fractions import Fraction
+from functools import partial
 from typing import NamedTuple
 
 from gxsim.analysis.base.change import Change
@@ -14,6 +15,7 @@ from gxsim.analysis.placement.required_quotas import round_quota
 from gxsim.commands.capacity.forecast.plan.steps import Cause, CauseKind, PlanStep, StepKind
 from gxsim.commands.capacity.forecast.rates import GrowthRate
 from gxsim.kube.apiserver.pod_requests import Quantities
+from gxsim.kube.controllers.admission.admission import Admission
 from gxsim.kube.node_pools.capacity import ClusterTotals, PoolUsage
 from gxsim.kube.state import ClusterState
 from gxsim.model.k8s.hpa import HorizontalPodAutoscaler
@@ -31,10 +33,6 @@ class Raise(NamedTuple):
 
     month: int
     limits: Quantities
-
-    @property
-    def cause(self) -> Cause:
-        return Cause(kind=CauseKind.LIMIT, name=next(iter(self.limits)))
 
 
 def find_raises(limits: Quantities, needed: Callable[[int], Quantities], months: int) -> Iterator[Raise]:
@@ -57,10 +55,13 @@ def find_raises(limits: Quantities, needed: Callable[[int], Quantities], months:
             yield Raise(month, raised)
 
 
-def plan_quota(key: str, hard: Quantities, needed: Callable[[int], Quantities], months: int) -> Iterator[PlanStep]:
-    """Yield the steps for the ResourceQuota with this ``namespace/name`` *key* and these *hard* limits."""
-    for entry in find_raises(hard, needed, months):
-        yield _build_step(StepKind.QUOTA, key, entry, change_quota(key, entry.limits))
+def plan_quotas(admission: Admission, needed: Callable[[str, int], Quantities], months: int) -> Iterator[PlanStep]:
+    """Yield the steps for all ResourceQuotas. *needed* gives the amounts of a ``namespace/name`` in a month."""
+    for namespace, quotas in sorted(admission.quotas.items()):
+        for name, quota in sorted(quotas.items()):
+            key = f"{namespace}/{name}"
+            for entry in find_raises(quota.hard, partial(needed, key), months):
+                yield _build_step(StepKind.QUOTA, key, entry, change_quota(key, entry.limits))
 
 
 def plan_max_replicas(hpa: HorizontalPodAutoscaler, needed: Callable[[int], int], months: int) -> Iterator[PlanStep]:
@@ -158,9 +159,8 @@ def _change_limits(group: NodePool, limits: Quantities) -> list[Change]:
 
 
 def _build_step(kind: StepKind, subject: str, entry: Raise, changes: list[Change]) -> PlanStep:
-    return PlanStep(
-        kind=kind, month=entry.month, subject=subject, cause=entry.cause, amounts=entry.limits, changes=changes
-    )
+    cause = Cause(kind=CauseKind.LIMIT, name=next(iter(entry.limits)))
+    return PlanStep(kind=kind, month=entry.month, subject=subject, cause=cause, amounts=entry.limits, changes=changes)
 
 
 def _count(resource: str, number: int) -> Quantities:

@@ -19,8 +19,8 @@ from gxsim.analysis.edits.load import LoadScope
 from gxsim.analysis.placement.required_quotas import RequiredQuotas
 from gxsim.analysis.utilisation.meter import LoadMeter
 from gxsim.commands.capacity.forecast.plan.cluster import PlannedCluster
-from gxsim.commands.capacity.forecast.plan.limits import LEAD_MONTHS, REPLICAS, plan_max_replicas, plan_quota
-from gxsim.commands.capacity.forecast.plan.measured_week import HourlyShares, MeasuredWeek
+from gxsim.commands.capacity.forecast.plan.hourly_bill import HourlyShares, MeasuredWeek
+from gxsim.commands.capacity.forecast.plan.limits import LEAD_MONTHS, REPLICAS, plan_max_replicas, plan_quotas
 from gxsim.commands.capacity.forecast.plan.steps import Cause, CauseKind, PlanStep, StepKind
 from gxsim.commands.capacity.forecast.timeline import DemandTimeline
 from gxsim.kube.apiserver.pod_requests import Quantities
@@ -101,11 +101,7 @@ class RisingLoad:
         months, steps = len(daemons_by_month) - 1, list(self._steps.values())
         for hpa in self._hpas:
             steps += plan_max_replicas(hpa, partial(self._count_replicas, "/".join(hpa.target[1:]), months), months)
-        for namespace, quotas in sorted(Admission(self._cluster.state).quotas.items()):
-            for name, quota in sorted(quotas.items()):
-                key = f"{namespace}/{name}"
-                steps += plan_quota(key, quota.hard, cache(partial(self._sum_quota, key, months)), months)
-        return steps
+        return [*steps, *plan_quotas(Admission(self._cluster.state), cache(partial(self._sum_quota, months)), months)]
 
     def _build_placer(self, state: ClusterState) -> LoadPlacer:
         case = self._cluster.case
@@ -202,7 +198,7 @@ class RisingLoad:
         replicas = max(self._replicas[earlier][workload] for earlier in range(min(month, months) + 1))
         return round(replicas * self._rate.factor(max(month, months)) / self._rate.factor(months))
 
-    def _sum_quota(self, key: str, months: int, month: int) -> Quantities:
+    def _sum_quota(self, months: int, key: str, month: int) -> Quantities:
         """Return what the quota *key* must allow in *month*. Beyond *months*, all that has grown follows the rate."""
         usage = self._quota_usage[key]
         scale = Fraction(self._rate.factor(max(month, months)) / self._rate.factor(months))

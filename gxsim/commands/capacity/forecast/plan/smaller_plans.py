@@ -9,7 +9,7 @@ from dataclasses import replace
 
 import numpy as np
 
-from gxsim.analysis.buying.buyer import NodeBuyer, OfferMask, approach_from_below
+from gxsim.analysis.buying.buyer import Expansion, NodeBuyer, OfferMask, approach_from_below
 from gxsim.analysis.buying.market import Counts
 from gxsim.analysis.capacity.large_pods import PreemptionSaving, find_large_workloads, is_worth_preempting
 from gxsim.analysis.capacity.reserve_cuts import find_reserve_cuts
@@ -41,7 +41,7 @@ def list_busiest_months(plan: CapacityPlan) -> list[int]:
     return sorted({plan.months, *ends}, reverse=True)
 
 
-class _BusiestMonths:
+class _BusiestMonths(Expansion):
     """The *months* of the plan of *planner*, in all of which a mix of its ``planned`` purchases must suffice.
 
     The search takes back only fixed nodes. An autoscaled pool makes up for its own failed nodes without them, as the
@@ -71,9 +71,6 @@ class _BusiestMonths:
 
     def _with_automatic(self, counts: Counts) -> Counts:
         return tuple(np.add(counts, self._automatic).tolist())
-
-    def is_ruled_out(self, counts: Counts) -> bool:
-        return False
 
     def select_offers(self, candidates: OfferMask, shortage: PendingPods | None) -> OfferMask:
         return self._months[0].select_offers(candidates, shortage)

@@ -1,12 +1,16 @@
-"""Total a plan for a budget: the money that it spends in each month, and the nodes that each pool gains and loses."""
+"""Total a plan for a budget: its bills, the money that it spends in each month, and the nodes of each pool."""
 
 import math
+from calendar import monthrange
 from collections import defaultdict
-from dataclasses import dataclass
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, replace
 from enum import Enum, auto
+from statistics import fmean
 
 from gxsim.commands.capacity.forecast.dates import first_day_of
-from gxsim.commands.capacity.forecast.plan.steps import CapacityPlan, Cause, PlanStep, PoolMonth, StepKind
+from gxsim.commands.capacity.forecast.plan.steps import CapacityPlan, Cause, OffPeak, PlanStep, PoolMonth, StepKind
+from gxsim.commands.capacity.forecast.timeline import DemandPeak, DemandTimeline
 
 
 class SpendingKind(Enum):
@@ -34,12 +38,6 @@ class Spending:
     @property
     def total(self) -> float:
         return math.fsum(self.by_month)
-
-    @property
-    def total_range(self) -> tuple[float, float]:
-        """The lowest and the highest total of any rate."""
-        totals = [self.total, *map(math.fsum, self.range_ends)]
-        return min(totals), max(totals)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -166,3 +164,87 @@ def _list_added_bills(plan: CapacityPlan) -> tuple[float, ...] | None:
         if entry.month < plan.months:
             bills[entry.month] += plan.find_billed_cost(entry) or 0.0
     return tuple(bills)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class BillPeriod:
+    """The nodes of ``pool`` from the month ``first`` to ``last``, and their total ``cost``, or None if it is unknown.
+
+    The floor and the mean are None if the pool is billed at its peak.
+    """
+
+    first: int
+    last: int
+    pool: str
+    floor_nodes: int | None
+    mean_nodes: float | None
+    peak_nodes: int
+    cost: float | None
+
+
+def list_bill_periods(plan: CapacityPlan, period_months: int) -> list[BillPeriod]:
+    """Return the bill of each pool in periods of *period_months*. The last month of *plan* begins at its horizon."""
+    groups = defaultdict[tuple[int, str], list[PoolMonth]](list)
+    for entry in plan.pool_months:
+        if entry.month < plan.months:
+            groups[entry.month // period_months, entry.pool].append(entry)
+    periods = []
+    for (_, pool), months in groups.items():
+        floors = [entry.floor_nodes for entry in months if entry.floor_nodes is not None]
+        costs = [entry.billed_per_month for entry in months if entry.billed_per_month is not None]
+        is_hourly = len(floors) == len(months)
+        periods.append(
+            BillPeriod(
+                first=months[0].month,
+                last=months[-1].month,
+                pool=pool,
+                floor_nodes=min(floors) if is_hourly else None,
+                mean_nodes=fmean(entry.mean_nodes or 0.0 for entry in months) if is_hourly else None,
+                peak_nodes=max(entry.nodes for entry in months),
+                cost=math.fsum(costs) if len(costs) == len(months) else None,
+            )
+        )
+    return periods
+
+
+def bill_peaks_by_day(plan: CapacityPlan, plan_timeline: Callable[[DemandTimeline], CapacityPlan]) -> CapacityPlan:
+    """Return *plan* with the days outside its peaks billed as *plan_timeline* plans them.
+
+    Nodes are planned by the month, for the peak. A second plan without the partial months bills the other days.
+    """
+    peaks = plan.timeline.peaks
+    if plan.cost_today is None or not any(peak.first_day or peak.last_day for peak in peaks):
+        return plan
+    whole_months = tuple(filter(None, map(_trim_to_whole_months, peaks)))
+    baseline = plan_timeline(replace(plan.timeline, peaks=whole_months))
+    without_peak = {(entry.month, entry.pool): entry for entry in baseline.pool_months}
+    with_peak = {(entry.month, entry.pool): entry for entry in plan.pool_months}
+    entries = []
+    for entry in plan.pool_months:
+        other = without_peak.get((entry.month, entry.pool)) or PoolMonth.without_nodes(entry.month, entry.pool)
+        previous = with_peak.get((entry.month - 1, entry.pool))
+        if not entry.is_autoscaled and previous and previous.nodes > other.nodes:
+            other = previous  # It has kept the nodes of an earlier peak.
+        share = _find_off_peak_share(peaks, entry.month, keeps_nodes=not entry.is_autoscaled)
+        if share and other.nodes <= entry.nodes and other.billed_per_month is not None:
+            entry = replace(entry, off_peak=OffPeak(share, other))
+        entries.append(entry)
+    return replace(plan, pool_months=tuple(entries))
+
+
+def _trim_to_whole_months(peak: DemandPeak) -> DemandPeak | None:
+    first = peak.first + 1 if peak.first_day else peak.first
+    last = peak.last - 1 if peak.last is not None and peak.last_day else peak.last
+    return DemandPeak(peak.name, peak.factor, first, last) if last is None or first <= last else None
+
+
+def _find_off_peak_share(peaks: Sequence[DemandPeak], month: int, *, keeps_nodes: bool) -> float:
+    """Return the share of the days of *month* without the nodes of the peaks that begin or end within it."""
+    peak_days, length = set[int](), 0
+    for peak in peaks:
+        begin, end = peak.find_days_in(month)
+        if day := begin or end:
+            length = monthrange(day.year, day.month)[1]
+            last = end.day if end and not keeps_nodes else length
+            peak_days.update(range(begin.day if begin else 1, last + 1))
+    return 1 - len(peak_days) / length if length else 0.0

@@ -249,12 +249,12 @@ class PoolMonth:
     month: int
     pool: str
     nodes: int
-    requested_cpu_milli: int
-    allocatable_cpu_milli: int
-    surviving_cpu_milli: int
-    requested_memory_bytes: int
-    allocatable_memory_bytes: int
-    surviving_memory_bytes: int
+    requested_cpu_milli: int = 0
+    allocatable_cpu_milli: int = 0
+    surviving_cpu_milli: int = 0
+    requested_memory_bytes: int = 0
+    allocatable_memory_bytes: int = 0
+    surviving_memory_bytes: int = 0
     cost_per_month: float | None
     bill: HourlyBill | None = None
     off_peak: OffPeak | None = None
@@ -290,19 +290,8 @@ class PoolMonth:
     @classmethod
     def without_nodes(cls, month: int, pool: str) -> PoolMonth:
         """Describe a *pool* whose nodes have all retired."""
-        return cls(
-            month=month,
-            pool=pool,
-            nodes=0,
-            requested_cpu_milli=0,
-            allocatable_cpu_milli=0,
-            surviving_cpu_milli=0,
-            requested_memory_bytes=0,
-            allocatable_memory_bytes=0,
-            surviving_memory_bytes=0,
-            cost_per_month=0.0,
-            bill=HourlyBill(floor_nodes=0, mean_nodes=0.0, cost_per_month=0.0, follows_usage=False),
-        )
+        bill = HourlyBill(floor_nodes=0, mean_nodes=0.0, cost_per_month=0.0, follows_usage=False)
+        return cls(month=month, pool=pool, nodes=0, cost_per_month=0.0, bill=bill)
 
 
 GIVEN_BY = ("gxsim forecast",)
@@ -442,7 +431,7 @@ class CapacityPlan:
             unpriced_pools=tuple(dict.fromkeys(step.subject for step in orders if step.purchase_cost is None)),
             monthly_cost=round(math.fsum(running), 2) if is_running_known else None,
             monthly_currency=min(currencies) if is_running_known else "",
-            bill=self._sum_bill(),
+            bill=_sum_costs([entry.billed_per_month for entry in self.pool_months if entry.month < self.months]),
             bill_currency=self.currency,
         )
 
@@ -494,10 +483,6 @@ class CapacityPlan:
             earlier_months=tuple(entry for entry in entries if entry.month < 0),
         )
 
-    def demand_of(self, step: PlanStep) -> float | None:
-        """Return the multiple of today's demand at which *step* is due, or None if it does not follow the rate."""
-        return self.timeline.measure_demand(step.month) if step.follows_rate else None
-
     def _list_pools_in(self, month: int) -> list[PoolMonth]:
         entries = self.earlier_months if month < 0 else self.pool_months
         return [entry for entry in entries if entry.month == min(month, self.months)]
@@ -510,20 +495,11 @@ class CapacityPlan:
 
     def cost_in(self, month: int) -> float | None:
         """Return the monthly cost of all nodes after the steps of *month*, or None if it is unknown."""
-        costs = [pool.cost_per_month for pool in self._list_pools_in(month)]
-        known = [cost for cost in costs if cost is not None]
-        return round(math.fsum(known), 2) if len(known) == len(costs) else None
+        return _sum_costs([pool.cost_per_month for pool in self._list_pools_in(month)])
 
     def bill_in(self, month: int) -> float | None:
         """Return the same as ``cost_in``, but with autoscaled pools by the hour where a week was measured."""
-        costs = [pool.billed_per_month for pool in self._list_pools_in(month)]
-        known = [cost for cost in costs if cost is not None]
-        return round(math.fsum(known), 2) if len(known) == len(costs) else None
-
-    def _sum_bill(self) -> float | None:
-        costs = [entry.billed_per_month for entry in self.pool_months if entry.month < self.months]
-        known = [cost for cost in costs if cost is not None]
-        return round(math.fsum(known), 2) if len(known) == len(costs) else None
+        return _sum_costs([pool.billed_per_month for pool in self._list_pools_in(month)])
 
     def find_billed_cost(self, entry: PoolMonth) -> float | None:
         """Return what *entry* adds to the total. If today's nodes have no price, that is the cost of its new ones."""
@@ -600,11 +576,10 @@ class CapacityPlan:
         return tables_by_name(PLAN.build(steps), POOL_MONTHS.build(pools))
 
     def _build_row(self, step: PlanStep) -> PlanStepRow:
-        step_in_period = replace(step, month=max(step.month, 0))
-        month = step_in_period.month
+        month = max(step.month, 0)
         cost = None if month > self.months and step.nodes else self.cost_in(month)
         currency = self.currency or (self.purchase_currency if self.cost_today is None else "")
-        demand, nodes = self.demand_of(step_in_period), self.count_nodes(month)
+        demand, nodes = self.timeline.measure_demand(month) if step.follows_rate else None, self.count_nodes(month)
         return structs.replace(step.row, demand=demand, nodes=nodes, cost_per_month=cost, currency=currency)
 
     def _build_pool_row(self, entry: PoolMonth) -> PoolMonthRow:
@@ -629,3 +604,8 @@ class CapacityPlan:
             is_billed=entry.month < self.months,
             billed_cost=billed_cost,
         )
+
+
+def _sum_costs(costs: Sequence[float | None]) -> float | None:
+    """Return the sum of *costs*, or None if one is unknown."""
+    return None if None in costs else round(math.fsum(filter(None, costs)), 2)

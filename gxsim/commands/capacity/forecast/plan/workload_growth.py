@@ -11,9 +11,9 @@ from gxsim.analysis.buying.trial_nodes import create_pods
 from gxsim.analysis.edits.demand_growth import DemandGrowth, Floats, GrowingPods
 from gxsim.analysis.placement.required_quotas import RequiredQuotas, sum_quotas
 from gxsim.commands.capacity.forecast.plan.cluster import PlannedCluster
-from gxsim.commands.capacity.forecast.plan.launches import LaunchedCase, WithheldPods
-from gxsim.commands.capacity.forecast.plan.limits import plan_max_replicas, plan_quota
-from gxsim.commands.capacity.forecast.plan.measured_week import HourlyShares, MeasuredWeek
+from gxsim.commands.capacity.forecast.plan.events import LaunchedCase, WithheldPods
+from gxsim.commands.capacity.forecast.plan.hourly_bill import HourlyShares, MeasuredWeek
+from gxsim.commands.capacity.forecast.plan.limits import plan_max_replicas, plan_quotas
 from gxsim.commands.capacity.forecast.plan.steps import PlanStep
 from gxsim.commands.capacity.forecast.timeline import DemandShare, DemandTimeline, repeated_scope_error
 from gxsim.errors import Argument
@@ -22,7 +22,6 @@ from gxsim.kube.controllers.admission.admission import Admission
 from gxsim.kube.demand.workloads import get_demand
 from gxsim.kube.state import NO_OWNER, ClusterState
 from gxsim.model.k8s.names import namespace_in
-from gxsim.model.k8s.pod import PodTemplate
 
 # Up to this many, all new pods are placed afresh after each change, exactly as ``size`` places them. Any more keep the
 # nodes that they get.
@@ -64,10 +63,6 @@ class GrowingWorkloads:
             return timeline.factor(month, scopes, since, with_peaks=with_peaks)
 
         return self.growth.count_copies_by(factor_of)
-
-    def list_launched(self, month: int) -> list[PodTemplate]:
-        """Return the template of each pod that is launched by *month*."""
-        return [pod.template for launch, pods in self.withheld.items() if launch.month <= month for pod in pods]
 
 
 def prepare_workloads(
@@ -160,7 +155,8 @@ class WorkloadGrowth:
         def sum_needed(month: int) -> dict[str, Quantities]:
             added = defaultdict(dict, growth.sum_quota_usage(self.count_copies(month), admission))
             daemons = self._cluster.daemons[: daemons_by_month[min(month, months)]]
-            for template in (*daemons, *self._workloads.list_launched(month)):
+            launches = (pods for launch, pods in self._workloads.withheld.items() if launch.month <= month)
+            for template in (*daemons, *(pod.template for pods in launches for pod in pods)):
                 for name, amounts in admission.pod_demands(template).items():
                     key = f"{template.namespace}/{name}"
                     added[key] = add_quantities(added[key], amounts)
@@ -169,10 +165,7 @@ class WorkloadGrowth:
         def needed(key: str, month: int) -> Quantities:
             return self._workloads.required.get(key, {}) | sum_needed(month).get(key, {})
 
-        for namespace, quotas in sorted(admission.quotas.items()):
-            for name, quota in sorted(quotas.items()):
-                key = f"{namespace}/{name}"
-                yield from plan_quota(key, quota.hard, partial(needed, key), months)
+        return plan_quotas(admission, needed, months)
 
     def _plan_max_replicas(self, months: int) -> Iterator[PlanStep]:
         cluster = self._growth.state.cluster

@@ -6,13 +6,12 @@ from functools import partial
 from gxsim.analysis.base.fix_table import Fix, list_fixes, select_fixes
 from gxsim.commands.capacity.forecast.demand import DEMAND_MONTHS, DemandForecast, DemandMonthRow
 from gxsim.commands.capacity.forecast.fixes.subjects import Subject
-from gxsim.commands.capacity.forecast.report.bill import describe_bill
-from gxsim.commands.capacity.forecast.report.budget import describe_origin
+from gxsim.commands.capacity.forecast.report.budget import describe_bill, describe_origin
 from gxsim.commands.capacity.forecast.report.plan import all_steps_grid
 from gxsim.commands.capacity.forecast.report.section import order_blocks
 from gxsim.commands.capacity.forecast.report.step_blocks import build_step_blocks
-from gxsim.commands.capacity.forecast.wording.months import describe_growth
 from gxsim.commands.capacity.forecast.wording.steps import describe_failure
+from gxsim.commands.capacity.forecast.wording.times import describe_growth
 from gxsim.loader.nodes.prices import format_money
 from gxsim.model.base.table import Table
 from gxsim.report.capacity.demand import describe_requests, qualify_requests

@@ -11,7 +11,7 @@ from gxsim.commands.capacity.forecast.plan.storage import round_size
 from gxsim.commands.capacity.forecast.result import StorageForecast
 from gxsim.commands.capacity.forecast.storage_tables import EXPOSURES, MOVES, SECOND_LOSSES, STATEMENTS
 from gxsim.commands.capacity.forecast.urgency import SOON_DAYS, YEAR_DAYS
-from gxsim.commands.capacity.forecast.wording.days import describe_horizon, format_day
+from gxsim.commands.capacity.forecast.wording.times import describe_horizon, format_day
 from gxsim.model.base.notes import UNKNOWN
 from gxsim.report.text.formatting import approximate_duration, approximate_range, listed
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, heading, headings, row
@@ -43,7 +43,7 @@ def storage_grids(result: StorageForecast, start: date | None) -> list[Grid]:
     grids = [
         _levels_grid(levels, disks, start, name="disks", title=f"Disks over {describe_horizon(levels.horizon_days)}"),
         _levels_grid(levels, volumes, start, name="volumes", title="PVCs"),
-        _not_counted_grid(result.left_out),
+        Grid(name="left_out", title="Not counted", columns=(Heading("Note"),), rows=tuple(map(row, result.left_out))),
         _resize_grid(result.purchases, start),
         _outages_grid(result),
         _standby_grid(result.lost_standbys, start),
@@ -133,10 +133,6 @@ def _levels_grid(levels: Forecast, groups: Sequence[list[int]], start: date | No
     return Grid(
         name=name, title=title, legend="Ranges cover 8 of 10 samples (p10 to p90).", columns=columns, rows=tuple(rows)
     )
-
-
-def _not_counted_grid(notes: Sequence[str]) -> Grid:
-    return Grid(name="left_out", title="Not counted", columns=(Heading("Note"),), rows=tuple(map(row, notes)))
 
 
 def _resize_grid(purchases: Sequence[Purchase], start: date | None) -> Grid:

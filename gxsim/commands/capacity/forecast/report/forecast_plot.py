@@ -1,12 +1,15 @@
-"""Choose the chart of a forecast, and draw the usage of the disks and volumes that fill up first as fan charts."""
+"""Choose the chart of a forecast, and draw the disks, volumes and measured trends that reach their limits first."""
 
+import math
 import textwrap
+from collections.abc import Sequence
 from datetime import date
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import numpy as np
+from matplotlib.axes import Axes
+from numpy.typing import NDArray
 
 from gxsim.commands.capacity.forecast.report.forecast import group_identical_volumes, group_name
 from gxsim.commands.capacity.forecast.report.plan_plot import (
@@ -15,25 +18,25 @@ from gxsim.commands.capacity.forecast.report.plan_plot import (
     draw_spending,
     list_changing_spending,
 )
-from gxsim.commands.capacity.forecast.report.trend_plot import choose_trends, draw_trends
+from gxsim.commands.capacity.forecast.report.trends import describe_trend
 from gxsim.commands.capacity.forecast.result import StorageForecast
-from gxsim.commands.capacity.forecast.wording.days import describe_day
+from gxsim.commands.capacity.forecast.trends import TrendForecast, TrendLimit
+from gxsim.commands.capacity.forecast.urgency import YEAR_DAYS
 from gxsim.commands.capacity.forecast.wording.steps import STORAGE_NOUNS
+from gxsim.commands.capacity.forecast.wording.times import describe_day
 from gxsim.errors import ScenarioError
-from gxsim.report.charts.canvas import Canvas, Chart, draw_chart, use_dates
+from gxsim.report.charts.canvas import Canvas, Chart, draw_chart, get_colour, use_dates
 from gxsim.report.charts.figure_svg import render_svg
 from gxsim.report.charts.palette import LIGHT
 from gxsim.report.charts.picture_file import write_picture
 from gxsim.report.text.printable import printable_line
 from gxsim.simulation.storage.byte_format import format_size, is_binary_size
 from gxsim.simulation.storage.forecast import ALERT_SHARE, FULL, P10, P50, Forecast, has_hard_limit
+from gxsim.util.kernels.trend import DAY_S
 from gxsim.util.units import counted
 
-if TYPE_CHECKING:
-    from matplotlib.axes import Axes
-
 COLUMNS, MAX_PANELS, PANEL_LINES = 2, 4, 12
-DAYS_PER_YEAR = 365.25
+OVERSHOOT = 1.5  # the axis extends to this multiple of the probable day of the limit
 
 
 def write_chart(result: StorageForecast, title: str, file: Path) -> None:
@@ -78,15 +81,21 @@ def draw_levels(forecast: Forecast, canvas: Canvas, start: date | None = None) -
     if not shown:
         canvas.notes.append("No growth of a disk or volume is known.")
         return
-    columns = min(COLUMNS, len(shown))
-    axes = canvas.add_panels([PANEL_LINES] * -(-len(shown) // columns), columns)
-    for ax, (row, name) in zip(axes, shown, strict=False):
+    panels = _add_panels(canvas, [_describe_level(forecast, row, name, start) for row, name in shown])
+    for ax, (row, _) in zip(panels, shown, strict=True):
         _draw_fan(ax, forecast, row, start)
-        title = printable_line(_describe_level(forecast, row, name, start))
-        lines = textwrap.wrap(title, canvas.count_letters(0.8 / columns), break_on_hyphens=False)
+
+
+def _add_panels(canvas: Canvas, titles: Sequence[str]) -> list[Axes]:
+    """Add a panel with each of *titles*."""
+    columns = min(COLUMNS, len(titles))
+    panels = canvas.add_panels([PANEL_LINES] * math.ceil(len(titles) / columns), columns)
+    for ax, title in zip(panels, titles, strict=False):
+        lines = textwrap.wrap(printable_line(title), canvas.count_letters(0.8 / columns), break_on_hyphens=False)
         ax.set_title("\n".join(lines), fontsize="medium", loc="left")
-    for ax in axes[len(shown) :]:
+    for ax in panels[len(titles) :]:
         ax.remove()
+    return panels[: len(titles)]
 
 
 def _draw_untitled(chart: Chart, canvas: Canvas) -> None:
@@ -143,8 +152,8 @@ def _draw_fan(ax: Axes, forecast: Forecast, row: int, start: date | None) -> Non
         times = np.datetime64(start) + days.astype("timedelta64[D]")
         use_dates(ax, max_ticks=5)
     else:
-        in_years = days[-1] >= 2 * DAYS_PER_YEAR
-        times = days / DAYS_PER_YEAR if in_years else days
+        in_years = days[-1] >= 2 * YEAR_DAYS
+        times = days / YEAR_DAYS if in_years else days
         ax.set_xlabel("years" if in_years else "days")
     low, median, high = levels.T / scale
     ax.plot(times, median, color=LIGHT["answering"], label="likely usage")
@@ -156,3 +165,54 @@ def _draw_fan(ax: Axes, forecast: Forecast, row: int, start: date | None) -> Non
         ax.axhline(size / scale, color=LIGHT["down"], linestyle=":", label="size of a local PVC, not enforced")
     ax.set(xlim=(times[0], times[-1]), ylabel=unit)
     ax.set_ylim(0, (np.fmax(1.08 * size, 1.05 * filled) or scale) / scale, auto=None)
+
+
+def draw_trends(trends: TrendForecast, canvas: Canvas, start: date | None = None) -> None:
+    """Draw the trends that reach a limit, or else the one closest to it. Times are dates if *start* is given."""
+    shown = choose_trends(trends)[: 1 if canvas.is_single_panel else MAX_PANELS]
+    if not shown:
+        canvas.notes.append("The history is too short for a trend.")
+        return
+    if len(shown) < len(trends.limits):
+        canvas.notes.append(f"Showing the most urgent {len(shown)} of {len(trends.limits)} trends.")
+    panels = _add_panels(canvas, [describe_trend(limit, trends, start) for limit in shown])
+    for ax, limit in zip(panels, shown, strict=True):
+        _draw_trend(ax, limit, trends.horizon_days, start)
+
+
+def choose_trends(trends: TrendForecast) -> list[TrendLimit]:
+    """Return the trends that are worth a panel, the most urgent first. Each has samples or a fit to draw."""
+    undated = trends.too_short if trends.is_undecided else trends.erratic or trends.limits
+    closest = sorted(undated, key=lambda limit: -limit.peak_share)
+    urgent = trends.reached or trends.near
+    drawable = [limit for limit in urgent or closest if limit.history or limit.trend]
+    return drawable if urgent else drawable[:1]
+
+
+def _draw_trend(ax: Axes, limit: TrendLimit, horizon_days: int, start: date | None) -> None:
+    """Plot the samples, the forecast of their peaks in its range, and the limit."""
+
+    def to_times(days: NDArray[np.float64]) -> NDArray:
+        return days if start is None else np.datetime64(start) + (days * DAY_S).astype("timedelta64[s]")
+
+    unit, scale = "Gi", 2**30
+    if limit.cause or limit.is_inodes:
+        unit, scale = "inodes" if limit.is_inodes else "multiple of today's peak", 1
+    if start is None:
+        ax.set_xlabel("days from the last sample")
+    else:
+        use_dates(ax, max_ticks=6)
+    if history := limit.history:
+        days = (history.times_s - history.times_s[-1]) / DAY_S
+        ax.plot(to_times(days), history.values / scale, color=get_colour("ink"), linewidth=1, label="measured")
+    if trend := limit.trend:
+        until_days = OVERSHOOT * limit.days[1] if limit.days[1] <= horizon_days else 0
+        days = np.array([0.0, until_days if trend.rise_s and until_days else max(until_days, trend.history_days)])
+        peaks = (trend.level + days * trend.per_day[1]) / scale
+        low, high = np.transpose([trend.range_after(day) for day in days]) / scale
+        ax.plot(to_times(days), peaks, "--", color=get_colour("answering"), label="probable peak")
+        ax.fill_between(to_times(days), low, high, color=get_colour("arrived"), alpha=0.5, linewidth=0, label="range")
+    ax.axhline(limit.limit / scale, color=get_colour("bad"), label="limit")
+    ax.set_ylabel(unit)
+    ax.set_ylim(bottom=0)
+    ax.grid(axis="y", alpha=0.2)

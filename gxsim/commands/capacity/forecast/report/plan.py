@@ -8,8 +8,8 @@ from pathlib import Path
 from gxsim.analysis.placement.blocker_labels import constraint_label, resource_label
 from gxsim.commands.capacity.forecast.plan.steps import PLAN, CapacityPlan, Cause, CauseKind, PlanStep, StepKind
 from gxsim.commands.capacity.forecast.timeline import DatedChange, DemandPeak, EventKind
-from gxsim.commands.capacity.forecast.wording.months import Calendar
 from gxsim.commands.capacity.forecast.wording.steps import describe_action, is_machine_type, name_action, name_nodes
+from gxsim.commands.capacity.forecast.wording.times import Calendar
 from gxsim.loader.nodes.prices import format_money
 from gxsim.model.k8s.names import name_in, namespace_in
 from gxsim.model.k8s.node_pool import NODE_COUNT

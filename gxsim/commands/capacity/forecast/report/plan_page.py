@@ -1,5 +1,6 @@
 """The parts of a plan's page that the terminal lacks: its totals, its tables by quarter and pool, its assumptions."""
 
+import math
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
@@ -9,10 +10,16 @@ from typing import Any
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.commands.capacity.forecast.plan.spending import Spending, SpendingKind, list_pool_changes, list_spending
 from gxsim.commands.capacity.forecast.plan.steps import CapacityPlan
-from gxsim.commands.capacity.forecast.report.bill import SPENDING_TITLES, bill_grid, describe_period, format_bill
-from gxsim.commands.capacity.forecast.report.budget import format_purchases, name_rates
+from gxsim.commands.capacity.forecast.report.budget import (
+    SPENDING_TITLES,
+    bill_grid,
+    describe_period,
+    format_bill,
+    format_purchases,
+    name_rates,
+)
 from gxsim.commands.capacity.forecast.report.plan import format_order_day, plan_grid
-from gxsim.commands.capacity.forecast.wording.months import Calendar, describe_growth
+from gxsim.commands.capacity.forecast.wording.times import Calendar, describe_growth
 from gxsim.loader.case import Case
 from gxsim.loader.nodes.prices import format_money
 from gxsim.report.common.answer import Answer
@@ -74,7 +81,8 @@ def format_total_range(spending: Spending, plan: CapacityPlan) -> str:
     """Format the totals at the ends of the range of rates. The text is empty without a range."""
     if not spending.range_ends:
         return ""
-    low, high = spending.total_range
+    totals = [spending.total, *map(math.fsum, spending.range_ends)]
+    low, high = min(totals), max(totals)
     is_open = any(end.months < plan.months for end in plan.range_plans)
     lowest, highest = format_money(low, "") if low else "0", format_money(high, spending.currency)
     if is_open:
@@ -85,9 +93,7 @@ def format_total_range(spending: Spending, plan: CapacityPlan) -> str:
 def quarters_grid(spending: Spending, start: date | None) -> Grid:
     """Tabulate *spending* by calendar quarter, with a row for each year."""
     months = len(spending.by_month)
-    if (
-        spending.kind is SpendingKind.PURCHASES and months > 1
-    ):  # What is needed at the horizon is bought just before it.
+    if spending.kind is SpendingKind.PURCHASES and months > 1:  # What the horizon needs is bought just before it.
         *earlier, last, at_horizon = spending.by_month
         spending, months = replace(spending, by_month=(*earlier, last + at_horizon)), months - 1
     by_year = defaultdict[int, list[int]](list)

@@ -20,8 +20,8 @@ from gxsim.commands.capacity.forecast.plan.steps import CapacityPlan, CauseKind,
 from gxsim.commands.capacity.forecast.report.budget import format_purchases
 from gxsim.commands.capacity.forecast.report.plan import CONDITIONS, describe_cause
 from gxsim.commands.capacity.forecast.report.plan_page import format_total_range
-from gxsim.commands.capacity.forecast.wording.months import Calendar
 from gxsim.commands.capacity.forecast.wording.steps import describe_failure
+from gxsim.commands.capacity.forecast.wording.times import Calendar
 from gxsim.loader.nodes.prices import format_money
 from gxsim.report.capacity.names import join_names
 from gxsim.report.charts.canvas import Canvas, get_colour

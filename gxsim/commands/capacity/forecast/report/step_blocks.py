@@ -11,7 +11,7 @@ from gxsim.commands.capacity.forecast.plan.steps import Cause, CauseKind, PlanSt
 from gxsim.commands.capacity.forecast.report.plan import CONDITIONS, describe_events
 from gxsim.commands.capacity.forecast.report.section import DatedBlock
 from gxsim.commands.capacity.forecast.timeline import DemandTimeline
-from gxsim.commands.capacity.forecast.wording.months import Calendar
+from gxsim.commands.capacity.forecast.wording.times import Calendar
 from gxsim.model.k8s.names import namespace_in
 from gxsim.model.k8s.node_names import with_node_noun
 from gxsim.report.capacity.load import name_bottleneck

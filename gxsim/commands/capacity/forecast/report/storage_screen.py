@@ -10,8 +10,8 @@ from gxsim.commands.capacity.forecast.report.forecast import group_identical_vol
 from gxsim.commands.capacity.forecast.report.section import DatedBlock, Section
 from gxsim.commands.capacity.forecast.result import StorageForecast
 from gxsim.commands.capacity.forecast.urgency import find_filling, find_missing_input, has_date
-from gxsim.commands.capacity.forecast.wording.days import describe_day, describe_horizon, format_day
 from gxsim.commands.capacity.forecast.wording.steps import STORAGE_NOUNS, name_storage
+from gxsim.commands.capacity.forecast.wording.times import describe_day, describe_horizon, format_day
 from gxsim.model.k8s.names import namespace_in
 from gxsim.report.capacity.names import join_names
 from gxsim.report.common.answer import Detail, Essential

@@ -14,7 +14,7 @@ from gxsim.commands.capacity.forecast.report.section import DatedBlock, Section
 from gxsim.commands.capacity.forecast.report.storage_screen import UNCHECKED_DISKS
 from gxsim.commands.capacity.forecast.trends import NEAR_SHARE, TRENDS, LimitKind, TrendForecast, TrendLimit
 from gxsim.commands.capacity.forecast.urgency import SOON_DAYS
-from gxsim.commands.capacity.forecast.wording.days import format_day
+from gxsim.commands.capacity.forecast.wording.times import format_day
 from gxsim.report.capacity.extrapolation import describe_extrapolation
 from gxsim.report.capacity.load import name_bottleneck
 from gxsim.report.capacity.names import join_names

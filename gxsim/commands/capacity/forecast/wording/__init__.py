@@ -1,1 +1,1 @@
-"""The phrases that the fixes of a forecast share with its report, for ``days``, ``months`` and ``steps``."""
+"""The phrases that the fixes of a forecast share with its report, for ``times`` and ``steps``."""

@@ -5,13 +5,14 @@ from collections.abc import Iterator
 from gxsim.analysis.base.fix_table import Label, list_fixes, select_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.capacity.capacity_fixes import Concern
-from gxsim.analysis.capacity.sizing.idle_table import IdlePart
 from gxsim.analysis.capacity.sizing.result import REMOVED, SCHEDULED, Sizing
+from gxsim.analysis.capacity.sizing.surplus_tables import IdlePart
+from gxsim.analysis.capacity.sizing.verification import SavingVerification
 from gxsim.analysis.fit.sampling import MAX_CHECKED_FAILURES
 from gxsim.analysis.placement.cost import is_spot_at_list_price
+from gxsim.commands.capacity.size.report.grids import group_by_part
 from gxsim.commands.capacity.size.report.headline import describe_failures, is_left_to_autoscaler
-from gxsim.commands.capacity.size.report.idle import group_by_part
-from gxsim.commands.capacity.size.report.verification import describe_verification, find_assumption
+from gxsim.commands.capacity.size.report.problems import find_assumption
 from gxsim.loader.nodes.prices import list_price_regions
 from gxsim.model.k8s.metrics import MIN_P95_SAMPLES
 from gxsim.report.capacity.devices import describe_devices
@@ -77,7 +78,7 @@ def _list_checks(result: Sizing) -> Iterator[str]:
     yield from describe_kept_reserves(result.reserve_check)
     if result.lacks_n_minus_1 or result.depends_on_order:
         return
-    yield from describe_verification(result.verification)
+    yield from _describe_verification(result.verification)
     if result.is_enough and not (result.verification or result.records_of(REMOVED)):
         scope = ", except for pods that cannot move" if result.waiting_pods else ""
         yield f"These nodes have capacity for {describe_failures(result.survive)}{scope}."
@@ -147,3 +148,12 @@ def _choose_next_step(result: Sizing) -> NextStep | None:
     if 0 < len(removed) <= MAX_DRAINED_NODES and not (result.arguments.has_changes or result.requests):
         return NextStep("See what the drain interrupts", gxsim_command("drain", *removed))
     return None
+
+
+def _describe_verification(verification: SavingVerification | None) -> Iterator[str]:
+    """Yield what was simulated without new harm."""
+    if verification is None or verification.added or verification.checks[-1].error:
+        return
+    yield f"Simulating {verification.scope} with this plan showed no new outage or overload."
+    if verification.has_targets and verification.verdict is Verdict.OK:
+        yield "All recovery targets hold."

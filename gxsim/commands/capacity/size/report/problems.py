@@ -3,28 +3,33 @@
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 
+from gxsim.analysis.base.assumed_load import Assumption
 from gxsim.analysis.base.fix_table import Fix, select_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.capacity.capacity_fixes import Concern
 from gxsim.analysis.capacity.sizing.limit import RULE
-from gxsim.analysis.capacity.sizing.node_count_table import CountReason, NodeCountRow
 from gxsim.analysis.capacity.sizing.orders import OrderShortageRow
 from gxsim.analysis.capacity.sizing.result import REMOVED, SCHEDULED, Sizing
-from gxsim.analysis.capacity.sizing.verification import list_new_overloads
+from gxsim.analysis.capacity.sizing.surplus_tables import CountReason, NodeCountRow
+from gxsim.analysis.capacity.sizing.verification import (
+    Check,
+    CheckDoubt,
+    SavingVerification,
+    SavingViolation,
+    Situation,
+    list_new_overloads,
+    shortage_of,
+)
+from gxsim.analysis.outage.effects import Effect
+from gxsim.analysis.targets.judge import Status
 from gxsim.commands.capacity.size.concerns import SizeConcern
+from gxsim.commands.capacity.size.report.grids import describe_kept_nodes, limit_label
 from gxsim.commands.capacity.size.report.headline import (
     count_nodes,
     describe_failures,
     describe_goal,
     describe_no_fit,
     is_left_to_autoscaler,
-)
-from gxsim.commands.capacity.size.report.idle import describe_kept_nodes
-from gxsim.commands.capacity.size.report.size_levels import limit_label
-from gxsim.commands.capacity.size.report.verification import (
-    describe_new_overloads,
-    describe_other_harm,
-    describe_problem,
 )
 from gxsim.model.base.table import Table
 from gxsim.report.capacity.load import describe_shortfall, name_bottleneck
@@ -42,8 +47,10 @@ from gxsim.report.capacity.problems import (
     title_pending,
 )
 from gxsim.report.capacity.rejections import describe_rejection
+from gxsim.report.common.assumed import mark_assumed
 from gxsim.report.common.scheduler_reasons import overuse_sentences
 from gxsim.report.text.formatting import counted, listed, plural
+from gxsim.simulation.reasons import brief_text
 from gxsim.util.sentences import join_sentences
 
 PURPOSES = {
@@ -53,6 +60,14 @@ PURPOSES = {
     CountReason.CONSTRAINTS: "for placement rules",
     CountReason.LARGE_POD: "for large pods",
     CountReason.KEPT: "in reserve",
+}
+OCCASIONS = {
+    Situation.PEAK: "the peak",
+    Situation.NODE: "a node failure",
+    Situation.NODES: "a failure of several nodes",
+    Situation.ZONE: "a zone failure",
+    Situation.DRAIN: "a drain",
+    Situation.REPLAY: "the replayed load",
 }
 
 
@@ -130,10 +145,10 @@ def _list_plan_problems(result: Sizing) -> Iterator[CapacityProblem]:
         return
     keys = (SizeConcern.VERIFICATION,)
     if overloads := [] if result.overload or result.is_enough else list_new_overloads(verification):
-        why = ["The pods use more CPU than they request.", *describe_other_harm(verification)]
-        title, lead = "The plan: too little CPU for the usage", describe_new_overloads(result, overloads)
+        why = ["The pods use more CPU than they request.", *_describe_other_harm(verification)]
+        title, lead = "The plan: too little CPU for the usage", _describe_new_overloads(result, overloads)
         yield CapacityProblem(keys, Verdict.AT_RISK, title, join_sentences(why), lead)
-    elif problem := describe_problem(verification):
+    elif problem := _describe_problem(verification):
         outcome = "is not known to be safe" if verification.verdict is Verdict.UNKNOWN else "is not safe"
         yield CapacityProblem(keys, verification.verdict, f"The plan: {outcome}", problem, problem)
 
@@ -318,3 +333,54 @@ def _name_purposes(result: Sizing, counts: Table[NodeCountRow], by_reason: dict[
         reason = CountReason.CONSTRAINTS if by_reason[CountReason.CONSTRAINTS] else CountReason.FAILURE
         purposes[reason] += f" ({limit_label(limit)} of {join_names([limit.workload], 36)})"
     return purposes
+
+
+def _describe_new_overloads(result: Sizing, overloads: Sequence[SavingViolation]) -> str:
+    """Say that the new nodes hold the requests, but not the usage."""
+    names = list(dict.fromkeys(violation.impact.name for violation in overloads))
+    workloads = counted(len(names), "workload") if names[1:] else names[0]
+    sentence = f"On the planned nodes, {OCCASIONS[overloads[0].situation]} overloads {workloads}."
+    return mark_assumed(sentence, find_assumption(result))
+
+
+def find_assumption(result: Sizing) -> Assumption | None:
+    """Return the assumed usage or rate behind the first overload that new nodes add."""
+    overloads = [] if result.overload or result.is_enough else list_new_overloads(result.verification)
+    return result.beginning.assumed.find_for_shortage(shortage_of(overloads[0])) if overloads else None
+
+
+def _describe_other_harm(verification: SavingVerification) -> Iterator[str]:
+    """Yield a sentence on the worst violation that a plan adds besides overloads, with its cause."""
+    others = [
+        violation for violation in verification.new_violations if violation.impact.effect is not Effect.OVERLOADED
+    ]
+    for violation in others[:1]:
+        cause = brief_text(violation.impact.reason)
+        yield f"Also, {violation}: {cause}." if cause else f"Also, {violation}."
+
+
+def _describe_problem(verification: SavingVerification) -> str:
+    """Say why the plan is at risk, or not known to be safe. The text is empty if it is safe."""
+    if verification.added:
+        return f"With this plan, {verification.added}."
+    if error := verification.checks[-1].error:
+        return f"The plan cannot be simulated: {error.rstrip('.')}."
+    if names := verification.names_with(Status.VIOLATED):
+        return f"The recovery target of {join_names(names, 36)} is missed already."
+    if verification.doubtful:
+        return f"The plan is not verified: {_describe_doubt(verification.doubtful[0])}."
+    names = verification.names_with(Status.UNDECIDED)
+    return f"The recovery target of {join_names(names, 36)} is undecided." if names else ""
+
+
+def _describe_doubt(check: Check) -> str:
+    match check.doubt:
+        case CheckDoubt.NO_ZONES:
+            return "a target names zone failures, but no node has a zone"
+        case CheckDoubt.DRAIN_UNDECIDED:
+            return "a drain of all nodes is blocked, or lacks input"
+        case CheckDoubt.USAGE_GAPS:
+            return f"the usage of {join_names(check.doubted, 36)} has gaps"
+        case CheckDoubt.UNFOLLOWED_HPAS:
+            return f"a metric of HPA {join_names(check.doubted, 36)} is not replayed"
+    return f"{counted(check.unknown, 'failure')} could not be simulated"

@@ -3,15 +3,17 @@
 from collections.abc import Sequence
 from functools import partial
 
-from gxsim.analysis.capacity.sizing.idle_table import IdlePart
 from gxsim.analysis.capacity.sizing.result import Sizing
+from gxsim.analysis.capacity.sizing.surplus_tables import IdlePart
 from gxsim.commands.capacity.size.report.foot import NO_NODES
-from gxsim.commands.capacity.size.report.idle import IdleUnit, group_by_part, name_part
-from gxsim.commands.capacity.size.report.size_levels import (
+from gxsim.commands.capacity.size.report.grids import (
     FAILURES,
+    IdleUnit,
     describe_plan,
     explain_unreachable,
     format_cost_change,
+    group_by_part,
+    name_part,
 )
 from gxsim.commands.capacity.size.resilience_table import ResilienceRow
 from gxsim.loader.nodes.prices import format_money

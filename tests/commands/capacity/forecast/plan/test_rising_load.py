@@ -6,7 +6,7 @@ import pytest
 
 import gxsim
 from gxsim.commands.capacity.forecast.plan.steps import CauseKind, StepKind
-from gxsim.commands.capacity.forecast.wording.months import Calendar
+from gxsim.commands.capacity.forecast.wording.times import Calendar
 from tests.support import builders as b
 from tests.support.answers import screen
 from tests.support.cases import objectives

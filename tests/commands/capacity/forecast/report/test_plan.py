@@ -5,7 +5,7 @@ from datetime import date
 import pytest
 
 import gxsim
-from gxsim.commands.capacity.forecast.wording.months import Calendar
+from gxsim.commands.capacity.forecast.wording.times import Calendar
 from gxsim.commands.report.capacity_page import capacity_files
 from gxsim.commands.report.render import render
 from gxsim.report.common.gaps import explain_gaps

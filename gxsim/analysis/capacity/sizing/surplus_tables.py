@@ -1,4 +1,4 @@
-"""Declare the table ``node_count``. It is apart from its search, which reports and forecasts need not import."""
+"""Declare the tables ``node_count`` and ``idle``, apart from their search, which reports need not import."""
 
 from collections.abc import Iterable
 from enum import StrEnum
@@ -74,3 +74,34 @@ def _add_share(row: NodeCountRow, share: float, source: NodeCountRow) -> NodeCou
     if cost is not None and source.cost_per_month is not None:
         cost = round(cost + share * source.cost_per_month, 6)
     return structs.replace(row, nodes=round(row.nodes + share * source.nodes, 6), cost_per_month=cost)
+
+
+class IdlePart(StrEnum):
+    """A reason for idle capacity, in the order in which they are found."""
+
+    REMOVABLE = "removable"
+    WITHHELD = "withheld"
+    FAILOVER = "failover"
+    PINNED = "pinned"
+    STRANDED = "stranded"
+
+
+class IdlePartRow(Row, frozen=True):
+    """Why the idle capacity of each pool stays. The parts add up to its idle cost in totals, or to a larger saving."""
+
+    pool: Annotated[str, "Name of the pool", "Pool"]
+    part: Annotated[
+        str,
+        "removable: the verified saving; withheld: nodes that may go after a fix; failover: nodes kept for a "
+        "failure; pinned: on nodes that cannot go; stranded: too scattered to free a node",
+        "Part",
+    ]
+    nodes: Annotated[int | None, "The nodes that it concerns; empty: it is spread over the nodes"]
+    percent: Annotated[float, "Its share of the pool's cost, or of its nodes if a price is unknown"]
+    node_equivalents: Annotated[float, "That share times the number of nodes in the pool", "Node equivalents"]
+    cost_per_month: Annotated[float | None, "What it costs; empty: unknown"]
+    currency: Currency
+    why: Annotated[str, "The reason in words; empty: the part is zero", "Why"]
+
+
+IDLE_PARTS = TableSchema.of(IdlePartRow, "idle", given_by=("gxsim size",))
