@@ -121,7 +121,6 @@ class TableAttributes:
     ledger_peer_heights: DataFrame
     ledger_peers: DataFrame
     ledger_saturation: DataFrame
-    levels: DataFrame
     limits: DataFrame
     load: DataFrame
     load_changes: DataFrame
@@ -156,7 +155,6 @@ class TableAttributes:
     order_shortages: DataFrame
     out_of_memory: DataFrame
     overloads: DataFrame
-    packing: DataFrame
     path_load_latency: DataFrame
     path_outages: DataFrame
     paths: DataFrame

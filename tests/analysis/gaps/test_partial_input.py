@@ -56,7 +56,7 @@ def test_size_gives_a_bound_instead_of_nodes_to_remove(tmp_path):
     partial = gxsim.size(export(tmp_path, *nodes, *SHOP, PDB))
     answer = render(partial)
     assert partial.withholds_removal
-    assert (len(partial.mixes), len(partial.packing), partial.has_saving) == (0, 0, False)
+    assert (len(partial.mixes), partial.has_saving) == (0, False)
     levels = gxsim.size(export(tmp_path, *nodes, *SHOP, PDB), resilience=True).resilience
     assert [(row["nodes"], row["nodes_added"], row["mix"]) for row in levels.rows()][:2] == [(4, 0, "")] * 2
     assert answer.headline.startswith("You need at least 3 nodes, and have 4. Not counted: ")

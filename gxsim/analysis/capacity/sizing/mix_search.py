@@ -47,8 +47,8 @@ class MixSearchResult:
     ----------
     scheduled, placed
         The cheapest mix found on which the scheduler places every pod, and the cluster with those nodes.
-    packed, packing
-        A cheaper mix that only holds all pods if they are packed, and that packing.
+    packed
+        A cheaper mix that only holds all pods if they are packed.
     bound
         A lower bound on the cost of any sufficient mix, or inf if none is sufficient.
     runner_up
@@ -64,7 +64,6 @@ class MixSearchResult:
     scheduled: Counts | None = None
     placed: Placed | None = None
     packed: Counts | None = None
-    packing: ClusterState | None = None
     bound: float = 0.0
     runner_up: Counts | None = None
     shortage: PendingPods | None = None
@@ -282,7 +281,7 @@ class MixSearch:
                 counts, packing = larger, self._try_packing(larger)
         if isinstance(packing, ClusterState):
             if self._buyer.find_shortage(counts):
-                result.packed, result.packing = counts, packing
+                result.packed = counts
             else:
                 self._accept(result, counts)
 

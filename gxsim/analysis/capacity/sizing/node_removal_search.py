@@ -57,7 +57,7 @@ class RemovalPlan(NamedTuple):
     """The indices of the removable ``nodes``, in order of removal, and the resulting ``state``.
 
     ``shortage`` is why no further node can be removed. ``bound`` is an upper bound on the savings of any packing, or
-    None if the cluster cannot survive the failure as it is. If a ``packing`` saves more than the scheduler does,
+    None if the cluster cannot survive the failure as it is. If a packing saves more than the scheduler does,
     ``packed`` lists the nodes that it removes.
     """
 
@@ -66,7 +66,6 @@ class RemovalPlan(NamedTuple):
     shortage: PendingPods | None
     bound: float | None
     packed: Sequence[int] = ()
-    packing: ClusterState | None = None
     is_interrupted: bool = False
     refusal: str = ""  # why no further node is removed, if the cause is not a shortage
     verification: SavingVerification | None = None
@@ -149,7 +148,7 @@ def plan_node_removal(
                 and not guard.find_miss(packing.state)
                 and not find_overload(packing.state, case, survive)
             ):
-                plan = plan._replace(packed=packing.removed, packing=packing.state)
+                plan = plan._replace(packed=packing.removed)
             if _is_heterogeneous(state, candidates, costs) and costs[plan.nodes].sum() * COST_ROUNDING < packings.bound:
                 plan = _try_packed_nodes(plan, new_search(), packings)
         except KeyboardInterrupt:
@@ -189,7 +188,7 @@ def _try_packed_nodes(plan: RemovalPlan, search: RemovalSearch, packings: Consol
     if (saved := costs[other.nodes].sum()) <= costs[plan.nodes].sum() * COST_ROUNDING:
         return plan
     saves_less_than_packing = saved * COST_ROUNDING < costs[list(plan.packed)].sum()
-    return other._replace(packed=plan.packed, packing=plan.packing) if saves_less_than_packing else other
+    return other._replace(packed=plan.packed) if saves_less_than_packing else other
 
 
 class RemovalSearch:

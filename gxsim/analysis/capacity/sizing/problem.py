@@ -629,7 +629,7 @@ class _OfferSearch:
         result = replace(best.result, scheduled=counts, placed=alone.placed, runner_up=None, avoided=alone.avoided)
         result.bound = min(result.bound, float(costs @ counts))
         if result.packed is not None and costs @ result.packed >= costs @ counts:
-            result.packed = result.packing = result.shortage = None
+            result.packed = result.shortage = None
         return _Addition(result, cuts, verification, orders)
 
     def _search_mixes(self, costs: Floats, tolerance: FailureTolerance, max_cost: float = math.inf) -> _Addition:
@@ -682,7 +682,7 @@ class _OfferSearch:
         if safe is None:
             return OrderCheck(recommended=checked)
         result.scheduled, result.placed, result.shortage = safe.counts, safe.placed, checked.pending
-        result.packed = result.packing = result.runner_up = None
+        result.packed = result.runner_up = None
         added = build_mix_rows(self.offers, SCHEDULED, safe.counts)
         smaller = None if checked.fails_in_first_order else checked
         return OrderCheck(recommended=replace(safe.checked, added=added), smaller=smaller)
@@ -708,7 +708,7 @@ class _OfferSearch:
             if not verification.added:
                 if first:
                     result.scheduled, result.placed = tuple(counts), place_case(case)
-                    result.packed = result.packing = result.runner_up = None
+                    result.packed = result.runner_up = None
                     result.avoided = str(first.added)
                 return verification
             first = first or verification

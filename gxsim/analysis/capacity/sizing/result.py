@@ -79,16 +79,6 @@ REMOVED_IF_PACKED, PREEMPTING = "remove if packed", "preemption"
 DEFAULT_ARCH = "amd64"
 
 
-class PackingRow(Row, frozen=True):
-    """Where each pod runs in the plan packing, or remove if packed; the filters of the scheduler have passed each."""
-
-    pod: Annotated[str, "Namespace and name of the pod", "Pod"]
-    node: Annotated[str, "Its node", "Node"]
-
-
-PACKING = TableSchema.of(PackingRow, "packing", given_by=("gxsim size",))
-
-
 class PlannedReserveRow(Row, frozen=True):
     """With a Suite's reserves: how full each pool that they match is on the recommended nodes."""
 
@@ -254,7 +244,6 @@ class Sizing(CommandResult):
     """
 
     mixes: Table[MixRow] = field(default_factory=lambda: MIXES.build(()))
-    packing: Table[PackingRow] = field(default_factory=lambda: PACKING.build(()))
     beginning: InputSummary
     survive: FailureTolerance
     present: int
@@ -607,7 +596,6 @@ class Sizing(CommandResult):
         return replace(
             self,
             mixes=MIXES.build(()),
-            packing=PACKING.build(()),
             pool_limits=None,
             idle=None,
             node_counts=() if removed else self.node_counts,
@@ -689,7 +677,6 @@ def removal_to_sizing(
         mixes=MIXES.build(
             _mix_row(plan, node, 1, shape=node.name, option=f"--remove-node {node.name}") for plan, node in chosen
         ),
-        packing=_packing_table(removal_plan.packing),
         beginning=beginning,
         survive=survive,
         present=len(nodes),
@@ -720,7 +707,6 @@ def addition_to_sizing(
         mixes=MIXES.build(
             [*rows(SCHEDULED, result.scheduled), *rows(PACKED, result.packed), *rows(NEXT, result.runner_up)]
         ),
-        packing=_packing_table(result.packing),
         beginning=summarise_placement(placed, notes),
         survive=survive,
         present=offers.present,
@@ -754,13 +740,6 @@ def _build_reserve_table(levels: Sequence[ReserveLevel]) -> Table[PlannedReserve
         )
         for level in levels
     )
-
-
-def _packing_table(packing: ClusterState | None) -> Table[PackingRow]:
-    """Build the table of each pod's node in *packing*. It is empty for None."""
-    bound = packing.bound_pods().tolist() if packing else []
-    places = sorted((packing.pod_key(pod), packing.nodes[packing.pod_node[pod]].name) for pod in bound if packing)
-    return PACKING.build(PackingRow(pod=pod, node=node) for pod, node in places)
 
 
 def summarise_placement(placed: Placed, notes: Sequence[Note]) -> InputSummary:

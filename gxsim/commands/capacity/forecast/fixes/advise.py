@@ -22,8 +22,7 @@ from gxsim.analysis.remediation.volume_growth import describe_operator_resize, p
 from gxsim.commands.capacity.forecast.fixes.plan import advise_on_capacity, describe_history, load_option
 from gxsim.commands.capacity.forecast.fixes.subjects import Subject, disk_key, trend_key
 from gxsim.commands.capacity.forecast.plan.storage import plan_storage, round_size
-from gxsim.commands.capacity.forecast.result import StorageForecast
-from gxsim.commands.capacity.forecast.storage_tables import DISKS
+from gxsim.commands.capacity.forecast.result import DISKS, StorageForecast
 from gxsim.commands.capacity.forecast.trends import (
     FULL_WITHIN_DAYS,
     LimitKind,

@@ -8,8 +8,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.commands.capacity.forecast.plan.storage import round_size
-from gxsim.commands.capacity.forecast.result import StorageForecast
-from gxsim.commands.capacity.forecast.storage_tables import EXPOSURES, MOVES, SECOND_LOSSES, STATEMENTS
+from gxsim.commands.capacity.forecast.result import EXPOSURES, MOVES, SECOND_LOSSES, STATEMENTS, StorageForecast
 from gxsim.commands.capacity.forecast.urgency import SOON_DAYS, YEAR_DAYS
 from gxsim.commands.capacity.forecast.wording.times import describe_horizon, format_day
 from gxsim.model.base.notes import UNKNOWN

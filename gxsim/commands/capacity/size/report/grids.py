@@ -1,4 +1,4 @@
-"""Tabulate and word what the screen and the charts of ``size`` share: levels of resilience, shapes and idle capacity."""
+"""Tabulate and word the levels of resilience, the shapes alone and the idle capacity, for screen and charts."""
 
 import math
 from collections.abc import Iterator, Sequence
