@@ -182,7 +182,7 @@ class MixSearch:
         if result.packed is not None and self._is_cheaper(self._cost(result.packed), result.scheduled):
             result.shortage = buyer.shortages[result.packed]
         else:
-            result.packed = result.packing = None
+            result.packed = None
         cost = math.inf if result.scheduled is None else self._cost(result.scheduled)
         is_refuted = result.bound > cost + TOLERANCE * self.costs.max()  # the bound reserves capacity for pinned pods
         if is_refuted or not self._mixes.is_exact:

@@ -9,7 +9,6 @@ from collections.abc import Callable, Iterator, Sequence
 from msgspec import structs
 
 from gxsim.analysis.advice.candidate import TrialFinding, draft_fix, read_measure
-from gxsim.analysis.advice.pending_fixes import propose_for_bound_pod
 from gxsim.analysis.advice.question import ChangedCluster, Question, TrialReply
 from gxsim.analysis.advice.try_fix import TrialBudget, try_fix
 from gxsim.analysis.base.change import Change
@@ -83,6 +82,7 @@ from gxsim.model.spec.suite import Disruption
 from gxsim.simulation.reasons.pools import format_limit
 from gxsim.util.sentences import Command, NamedNode, Option, Sentence, gxsim_command, join_sentences
 from gxsim.util.units import counted, listed
+lazy from gxsim.analysis.advice.pending_fixes import propose_for_bound_pod
 
 ADDED_NODES = Measure(MIXES.name, "nodes", (("plan", SCHEDULED),))
 # They take further changes. The first answers the question of ``size`` again, and the second only builds its input.

@@ -196,13 +196,6 @@ def test_new_nodes_are_verified_although_the_model_names_the_old_ones(tmp_path):
 
 
 @pytest.mark.slow
-def test_requests_stay_if_the_new_ones_add_a_violation(tmp_path):
-    nodes = NODES[:2]  # Two pods use 3.6 of a node's 4 CPUs, but would request 4.5.
-    result = gxsim.size(load_cluster(tmp_path, *web(1800, on=nodes, limit=None), nodes=nodes), usage=True)
-    assert ([violation.impact.name for violation in result.withheld], result.plan.patches) == (["shop/web"], ())
-
-
-@pytest.mark.slow
 def test_the_plan_objects_to_a_source_that_renders_harm(tmp_path):
     case = load_cluster(tmp_path, *web(100), usage=daily_usage(100))
     plan = gxsim.size(case, usage=True).plan

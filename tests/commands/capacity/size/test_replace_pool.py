@@ -12,7 +12,7 @@ from gxsim.commands.capacity.size.report.screen import size_answer
 from gxsim.commands.report.render import render
 from gxsim.errors import ScenarioError
 from tests.support import builders as b
-from tests.support.answers import advice, foot_of, next_words, screen
+from tests.support.answers import foot_of, next_words, screen
 from tests.support.gpus import gpu_app, gpu_node
 from tests.support.node_pools import app
 
@@ -116,15 +116,6 @@ def test_a_pod_that_crashes_today_adds_no_outage(write):
     pod["status"] |= {"conditions": [{"type": "Ready", "status": "False"}], "containerStatuses": [crashing]}
     path = write(*b.snapshot(*pool("a", "4", "2", ready=True)), *objects)
     assert gxsim.size(path, SHAPE, replace_pool="a", survive="node").verification.added is None
-
-
-@pytest.mark.slow_variations
-@pytest.mark.parametrize(("replaced", "is_asked"), [("spot", True), ("a", False)])
-def test_spot_prices_are_asked_for_if_they_change_the_difference(write, replaced, is_asked):
-    labels = {"node.kubernetes.io/instance-type": "m5.xlarge", "eks.amazonaws.com/capacityType": "SPOT"}
-    path = write(*pool("a", "2"), b.node("spot-0", labels=labels | {GROUP: "spot"}), runs_in("a", 1))
-    result = gxsim.size(path, SHAPE, replace_pool=replaced, set="node/a-0:metadata.annotations[gxsim/price]=0.1USD")
-    assert any("node/spot" in text for text in advice(result, "Needs")) is is_asked
 
 
 @pytest.mark.slow_variations

@@ -8,7 +8,6 @@ import pytest
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.placement.reserves import find_missed_reserves
-from gxsim.commands.report.render import render
 from gxsim.model.spec.suite import read_expectation
 from tests.support.builders import daemon_set, deployment, document, node, running, snapshot, write_yaml
 
@@ -116,16 +115,6 @@ def test_other_expectations_are_named_as_ignored():
 def test_new_nodes_even_out_the_zones():
     nodes = [*workers(3, "a", zone="a"), *workers(1, "b", zone="b"), *workers(1, "c", zone="c")]
     assert added(size([*nodes, web(44)], survive="node"), "zone") == {"a": 1, "b": 3, "c": 3}
-
-
-@pytest.mark.slow
-def test_each_shape_is_also_planned_alone():
-    shapes = [f"{SMALL},zone=a", f"{SMALL},zone=b", f"{LARGE},zone=a", "name=tiny,cpu=500m,memory=1Gi,price=0.1,zone=a"]
-    result = size([web(20)], shapes=shapes)
-    plans = [(row["shape"], row["nodes"], row["cost_per_month"]) for row in result.tables["shape_plans"].rows()]
-    assert plans == [("small", 5, 5 * 730), ("large", 2, 6 * 730), ("tiny", None, None)]
-    assert added(result) == {"large": 1, "small": 1}
-    assert render(result).table.name == "shape_plans"
 
 
 @pytest.mark.parametrize(

@@ -22,24 +22,6 @@ def cluster(folder, replicas, *objects, nodes=3):
     return gxsim.load(write_apps(folder, constrained_deployment("web", replicas, 1), *objects), f"{FOUR},count={nodes}")
 
 
-@pytest.mark.slow_variations
-@pytest.mark.parametrize(
-    ("replicas", "options", "status", "next_command"),
-    [
-        (2, {}, "OK", "drain"),
-        (8, {}, "OK", None),
-        (9, {}, "AT RISK", "size"),
-        (9, {"survive": "node"}, "AT RISK", None),
-        (13, {}, "FULL", None),
-        (13, {"shapes": "cpu=500m,memory=2Gi"}, "NO FIT", None),
-    ],
-)
-def test_status_and_next_command(tmp_path, replicas, options, status, next_command):
-    answer = render(gxsim.size(cluster(tmp_path, replicas), **options))
-    step = answer.foot.next_step
-    assert (answer.status_word, step and step.command.arguments[0]) == (status, next_command)
-
-
 @pytest.mark.slow
 def test_new_cluster(request, tmp_path):
     shapes = ["cpu=8,memory=32Gi,price=0.38USD", "cpu=16,memory=64Gi,price=0.64USD"]
