@@ -41,8 +41,11 @@ from pathlib import Path
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.commands.studies.validate.conformance.components.fabric_performance import check_row, parse_measurement
-from gxsim.commands.studies.validate.conformance.components.fabric_performance_relations import RELATIONS
+from gxsim.commands.studies.validate.conformance.components.fabric_performance import (
+    RELATIONS,
+    check_row,
+    parse_measurement,
+)
 from gxsim.commands.studies.validate.conformance.components.fabric_performance_rows import (
     ALL,
     QUERY,
@@ -50,8 +53,8 @@ from gxsim.commands.studies.validate.conformance.components.fabric_performance_r
     PublishedMeasurement,
     build_trial,
     exclusion_reason,
+    trial_capacity,
 )
-from gxsim.commands.studies.validate.conformance.components.fabric_performance_trials import trial_capacity
 from gxsim.errors import GxsimError
 from gxsim.fabric.peer_costs import FittedCosts
 from gxsim.fabric.saturation import simulate_latency_range_s

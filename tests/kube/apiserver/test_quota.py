@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from gxsim.commands.studies.validate.conformance.kubernetes import limit_range, quota
+from gxsim.commands.studies.validate.conformance.kubernetes.admission_sequences import LIMIT_RANGE_FAMILY, QUOTA_FAMILY
 from gxsim.kube.apiserver.admission import admit
 from gxsim.kube.apiserver.admission_context import AdmissionContext, build_admission_context
 from gxsim.kube.apiserver.pod_requests import in_units
@@ -29,7 +29,7 @@ from tests.support.paths import TESTS
 Object = dict[str, Any]
 
 RECORDINGS = sorted((TESTS / "truth" / "admission" / "quota").glob("*.json.gz"))
-FAMILIES = (quota.FAMILY, limit_range.FAMILY)
+FAMILIES = (QUOTA_FAMILY, LIMIT_RANGE_FAMILY)
 
 
 def recorded(path: Path) -> Object:
@@ -65,10 +65,10 @@ def test_a_recording_that_differs_is_noticed() -> None:
     document = recorded(RECORDINGS[0].with_name("pods-count.json.gz"))
     changed = deepcopy(document)
     changed["steps"][0]["used"]["q"]["pods"] = "2"
-    assert [check.agreed for check in quota.FAMILY.replay(changed)].count(False) == 1
+    assert [check.agreed for check in QUOTA_FAMILY.replay(changed)].count(False) == 1
     changed = deepcopy(document)
     changed["steps"][2]["message"] += "0"
-    assert [check.agreed for check in quota.FAMILY.replay(changed)].count(False) == 1
+    assert [check.agreed for check in QUOTA_FAMILY.replay(changed)].count(False) == 1
 
 
 def test_a_pod_is_charged_under_every_name() -> None:

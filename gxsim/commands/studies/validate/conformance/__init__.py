@@ -1,7 +1,7 @@
 """``gxsim validate``: replay recordings of real components against gxsim, and count the checks that agree.
 
 Start with ``validate`` in this file. A recording is recognized by its content, not by its name. Each module of
-``kubernetes`` and ``components`` declares one ``FAMILY`` of recordings, using the types in ``base``.
+``kubernetes`` and ``components`` declares a ``FAMILY`` of recordings, using the types in ``base``.
 """
 
 import json
@@ -32,14 +32,13 @@ from gxsim.commands.studies.validate.conformance.components import (
     rate_limit,
 )
 from gxsim.commands.studies.validate.conformance.kubernetes import (
+    admission_sequences,
     api_validation,
     connectivity,
     defaulting,
     failures,
-    limit_range,
     network_policy,
     pod_security,
-    quota,
     rbac,
     scheduler,
 )
@@ -54,8 +53,8 @@ from gxsim.util.csv_table import normalise_name
 FAMILIES: tuple[RecordingFamily, ...] = (
     scheduler.FAMILY,
     failures.FAMILY,
-    quota.FAMILY,
-    limit_range.FAMILY,
+    admission_sequences.QUOTA_FAMILY,
+    admission_sequences.LIMIT_RANGE_FAMILY,
     defaulting.FAMILY,
     api_validation.FAMILY,
     rbac.FAMILY,
@@ -253,11 +252,11 @@ def validate(paths: Path | str | Iterable[Path | str]) -> Agreement:
         if family is None:
             unrecognised.append(str(path))
         else:
-            for variant in _variants(family):
+            for variant in family.variants:
                 replayed.setdefault(variant.name, []).append((str(path), _replay(variant, document)))
     if not replayed and are_snapshots(unrecognised):
         raise ScenarioError("validate", "these are cluster snapshots; use gxsim.compare(BEFORE, AFTER)")
-    variants = (variant for family in FAMILIES for variant in _variants(family))
+    variants = (variant for family in FAMILIES for variant in family.variants)
     families = (_summarize_family(family, replayed[family.name]) for family in variants if family.name in replayed)
     return Agreement(families=tuple(families), unrecognised=tuple(unrecognised))
 
@@ -269,11 +268,6 @@ def has_recordings(paths: Iterable[Path | str]) -> bool:
 
 def _detect_family(document: Any) -> RecordingFamily | None:
     return next((family for family in FAMILIES if family.recognises(document)), None)
-
-
-def _variants(family: RecordingFamily) -> tuple[RecordingFamily, ...]:
-    """Return *family*, followed by its alternative replay if it has one."""
-    return (family,) if family.alternative is None else (family, family.alternative)
 
 
 def _summarize_family(
@@ -313,9 +307,9 @@ def _count_by_scenario(checks: Sequence[ConformanceCheck]) -> dict[str, tuple[in
 def _replay(family: RecordingFamily, document: Any) -> list[ConformanceCheck]:
     """Replay one recording. If gxsim cannot replay it at all, return a single failed check."""
     try:
-        return list(family.replay(document))
+        return family.replay(document)
     except GxsimError as error:
-        return [ConformanceCheck(name="replay", agreed=False, detail=str(error))]
+        return [ConformanceCheck("replay", False, str(error))]
 
 
 def _files(paths: Iterable[Path | str]) -> Iterator[Path]:
@@ -363,7 +357,7 @@ def _read_csv(path: Path) -> list[dict[str, str]]:
 def _read(path: Path) -> Any:
     """Parse a recording: JSON to its value, JSON Lines and CSV to rows, XML to a fault tree. Otherwise return None."""
     if path.is_dir():
-        return connectivity.ConnectivityCase(path)
+        return path  # a case of ``connectivity``
     if not path.name.lower().endswith(_SUFFIXES):
         return None
     suffixes = path.name.lower().split(".")

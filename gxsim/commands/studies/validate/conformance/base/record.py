@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
+from itertools import chain
 from typing import Annotated, Any, Self, get_args
 
 from msgspec import Meta, Struct, inspect
@@ -10,6 +11,7 @@ from gxsim.kube.apiserver.decoding import find_decoding_errors
 from gxsim.kube.apiserver.defaulting import without_nulls
 from gxsim.loader.files.typed_values import convert_typed
 from gxsim.loader.objects.objects import READ_ERRORS, assemble_cluster
+from gxsim.util.nested_fields import field_at
 
 Count = Annotated[int, Meta(ge=1, le=1_000_000, description="a whole number from 1 to 1,000,000")]
 Positive = Annotated[float, Meta(gt=0, description="a number above 0")]
@@ -17,13 +19,15 @@ NotNegative = Annotated[float, Meta(ge=0, description="a number of at least 0")]
 Share = Annotated[float, Meta(ge=0, le=1, description="a number from 0 to 1")]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class ConformanceCheck:
-    """One comparison of gxsim with a recorded fact. *detail* says what differed."""
+class ConformanceCheck(Struct, frozen=True):
+    """One comparison of gxsim with a recorded fact. *detail* is shown unless they *agreed*."""
 
     name: str
     agreed: bool
-    detail: str = ""
+    detail: str
+
+
+Replay = Callable[[Any], Iterable[ConformanceCheck]]
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,8 +40,27 @@ class RecordingFormat:
 
     recognises: Callable[[Any], Any]
     type: Any
-    replay: Callable[[Any], Iterable[ConformanceCheck]]
+    replay: Replay
     row_type: Any = None
+
+    @classmethod
+    def mapping(cls, declared: Any, replay: Replay, *keys: str, at: tuple[str | int, ...] = ()) -> Self:
+        """Declare a document that is recognized by the *keys* of the mapping at the path *at*."""
+        return cls(lambda document: has_keys(field_at(document, *at), *keys), declared, replay)
+
+    @classmethod
+    def table(cls, row: Any, replay: Replay, *columns: str) -> Self:
+        """Declare a list of rows that is recognized by the *columns* of the first."""
+        return cls.mapping(tuple[row, ...], replay, *columns, at=(0,))
+
+    @classmethod
+    def summaries(cls, summary: Any, replay: Replay, *keys: str) -> Self:
+        """Declare a summary per configuration, recognized by the *keys* of the first. *replay* takes one summary."""
+        return cls(
+            lambda document: has_keys(first_value(document), *keys),
+            dict[str, summary],
+            lambda summaries: chain.from_iterable(map(replay, summaries.values())),
+        )
 
     @property
     def numeric_columns(self) -> list[str]:
@@ -67,6 +90,10 @@ class RecordingFamily:
     bound: float
     forms: tuple[RecordingFormat, ...]
     alternative: RecordingFamily | None = None
+
+    @property
+    def variants(self) -> tuple[RecordingFamily, ...]:
+        return (self,) if self.alternative is None else (self, self.alternative)
 
     def recognises(self, document: Any) -> bool:
         """Return True if *document* has one of the family's formats."""

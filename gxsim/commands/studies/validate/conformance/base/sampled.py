@@ -1,8 +1,8 @@
 """Test simulated samples against recorded means, proportions and distributions."""
 
 import math
-from collections.abc import Sequence
-from typing import Annotated, Protocol
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from typing import Annotated, Any
 
 import numpy as np
 from msgspec import Meta, Struct
@@ -13,6 +13,7 @@ from gxsim.commands.studies.validate.conformance.base.record import (
     Count,
     NotNegative,
     Positive,
+    Replay,
     Share,
 )
 
@@ -53,21 +54,20 @@ class RaftLibraryConfig(Struct, kw_only=True):
     persist_ms: NotNegative
 
 
-class TrialRow(Protocol):
-    """A trial row that names its configuration."""
+def for_each_config(check_trials: Callable[[str, list[Any]], Iterable[ConformanceCheck]]) -> Replay:
+    """Build a replay that applies *check_trials* to the name and rows of each ``config``, in file order."""
 
-    config: str
+    def replay(rows: Sequence[Any]) -> Iterator[ConformanceCheck]:
+        by_config: dict[str, list[Any]] = {}
+        for row in rows:
+            by_config.setdefault(row.config, []).append(row)
+        for name, trials in by_config.items():
+            yield from check_trials(name, trials)
+
+    return replay
 
 
-def group_by_config[Row: TrialRow](rows: Sequence[Row]) -> dict[str, list[Row]]:
-    """Group trial *rows* by their configuration, in file order."""
-    trials: dict[str, list[Row]] = {}
-    for row in rows:
-        trials.setdefault(row.config, []).append(row)
-    return trials
-
-
-def numeric_column(rows: Sequence[TrialRow], name: str) -> NDArray:
+def numeric_column(rows: Sequence[Struct], name: str) -> NDArray:
     """Return the values of the column *name* as floats, skipping rows that leave it empty."""
     return np.array([value for row in rows if (value := getattr(row, name)) is not None], float)
 
@@ -81,7 +81,9 @@ def check_mean(name: str, values: NDArray, recorded: SampleSummary, *, slack: fl
     error = math.hypot(recorded.se or 0.0, spread / math.sqrt(len(values)))
     mean, expected = float(values.mean()), recorded.mean
     allowed = max(MAX_STANDARD_ERRORS * error, MEAN_TOLERANCE * abs(expected)) + slack
-    return _check(name, abs(mean - expected) <= allowed, f"mean {mean:.4g}, recorded {expected:.4g} +- {allowed:.3g}")
+    return ConformanceCheck(
+        name, abs(mean - expected) <= allowed, f"mean {mean:.4g}, recorded {expected:.4g} +- {allowed:.3g}"
+    )
 
 
 def check_proportion(name: str, holds: NDArray, recorded: float, trials: int) -> ConformanceCheck:
@@ -93,7 +95,7 @@ def check_proportion(name: str, holds: NDArray, recorded: float, trials: int) ->
     smoothed = (share * count + 1) / (count + 2), (recorded * trials + 1) / (trials + 2)
     error = math.sqrt(sum(p * (1 - p) / n for p, n in zip(smoothed, (count, trials), strict=True)))
     allowed = MAX_STANDARD_ERRORS * error
-    return _check(
+    return ConformanceCheck(
         name, abs(share - recorded) <= allowed, f"share {share:.4f}, recorded {recorded:.4f} +- {allowed:.4f}"
     )
 
@@ -111,7 +113,7 @@ def check_quantiles(
     upto = np.searchsorted(ordered, quantiles, side="right") / len(ordered)
     distance = float(np.maximum(np.maximum(probabilities - upto, below - probabilities), 0.0).max())
     allowed = KS_AT_1_PERCENT * math.sqrt(1 / len(values) + 1 / count) + slack
-    return _check(name, distance <= allowed, f"KS distance {distance:.4f}, allowed {allowed:.4f}")
+    return ConformanceCheck(name, distance <= allowed, f"KS distance {distance:.4f}, allowed {allowed:.4f}")
 
 
 def check_distribution(name: str, values: NDArray, recorded: NDArray, *, slack: float) -> ConformanceCheck:
@@ -122,14 +124,10 @@ def check_distribution(name: str, values: NDArray, recorded: NDArray, *, slack: 
     )
     distance = float(np.abs(shares - recorded_shares).max())
     allowed = KS_AT_1_PERCENT * math.sqrt(1 / len(values) + 1 / len(recorded)) + slack
-    return _check(name, distance <= allowed, f"KS distance {distance:.3f}, allowed {allowed:.3f}")
+    return ConformanceCheck(name, distance <= allowed, f"KS distance {distance:.3f}, allowed {allowed:.3f}")
 
 
 def summarize_sample(values: NDArray) -> SampleSummary:
     """Compute the count, mean, standard deviation and standard error of *values*."""
     spread = float(values.std(ddof=1)) if len(values) > 1 else 0.0
     return SampleSummary(len(values), float(values.mean()), spread, spread / math.sqrt(len(values)))
-
-
-def _check(name: str, agreed: bool, detail: str) -> ConformanceCheck:
-    return ConformanceCheck(name=name, agreed=agreed, detail="" if agreed else detail)

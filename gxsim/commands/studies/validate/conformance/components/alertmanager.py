@@ -6,12 +6,7 @@ from typing import Annotated, Literal, NamedTuple
 
 from msgspec import Meta, Struct
 
-from gxsim.commands.studies.validate.conformance.base.record import (
-    ConformanceCheck,
-    RecordingFamily,
-    RecordingFormat,
-    has_keys,
-)
+from gxsim.commands.studies.validate.conformance.base.record import ConformanceCheck, RecordingFamily, RecordingFormat
 from gxsim.model.prometheus.alertmanager import Routing
 from gxsim.model.prometheus.labels import to_labels
 from gxsim.monitoring.alertmanager.dispatch import AlertmanagerProcess, Notification, attempts_ms, dispatch
@@ -87,11 +82,11 @@ def replay(recording: AlertmanagerRecording) -> Iterator[ConformanceCheck]:
         name, calls = f"{scenario.scenario} {scenario.replicate}", _simulate_calls(routing, scenario)
         for number, (call, arrival) in enumerate(zip_longest(calls, scenario.notifications), 1):
             agreed = bool(call and arrival and _is_same_call(call, arrival))
-            detail = "" if agreed else f"{call or 'none'}, recorded {arrival or 'none'}"
-            yield ConformanceCheck(name=f"{name} notification {number}", agreed=agreed, detail=detail)
+            detail = f"{call or 'none'}, recorded {arrival or 'none'}"
+            yield ConformanceCheck(f"{name} notification {number}", agreed, detail)
         agreed = len(calls) == len(scenario.notifications)
-        detail = "" if agreed else f"{len(calls)}, recorded {len(scenario.notifications)}"
-        yield ConformanceCheck(name=f"{name} number of notifications", agreed=agreed, detail=detail)
+        detail = f"{len(calls)}, recorded {len(scenario.notifications)}"
+        yield ConformanceCheck(f"{name} number of notifications", agreed, detail)
 
 
 def _is_same_call(call: _SimulatedCall, arrival: RecordedCall) -> bool:
@@ -172,5 +167,5 @@ def _ms(seconds: float) -> int:
     return round(seconds * 1000)
 
 
-_FORM = RecordingFormat(lambda document: has_keys(document, "alertmanager", "scenarios"), AlertmanagerRecording, replay)
+_FORM = RecordingFormat.mapping(AlertmanagerRecording, replay, "alertmanager", "scenarios")
 FAMILY = RecordingFamily(name="alertmanager", bound=1.0, forms=(_FORM,))

@@ -13,13 +13,13 @@ from gxsim.commands.studies.validate.conformance.base.record import (
     NotNegative,
     RecordingFamily,
     RecordingFormat,
-    has_keys,
 )
 from gxsim.model.prometheus.labels import NAME, Labels, format_series, to_labels
 from gxsim.model.prometheus.prometheus import PrometheusRule, RuleGroup
 from gxsim.monitoring.promql.series import Ints, QueryError, TimeSeries
 from gxsim.monitoring.promql.store import SeriesStore
-from gxsim.util.nested_fields import field_at
+lazy from gxsim.monitoring.promql.engine import PromQLEngine
+lazy from gxsim.monitoring.rules.manager import evaluate_groups
 
 VERSION = 2
 # The sweeps only name their rule. These are its expression and ``for`` duration from the rules.yml beside them.
@@ -131,19 +131,17 @@ def _check_case(
     recorded = {to_labels(alert.labels): alert.transitions for alert in case.alerts if alert.transitions}
     actual = _simulate_transitions(case, rule, store)
     detail = "" if actual == recorded else f"transitions {[*actual.values()]}, recorded {[*recorded.values()]}"
-    yield ConformanceCheck(name=f"{case.id} states", agreed=not detail, detail=detail)
+    yield ConformanceCheck(f"{case.id} states", not detail, detail)
     for alert in case.alerts:
         if alert.values is not None or alert.max_value is not None:
             times_ms = np.arange(0, case.duration_s + 1, case.eval_interval_s) * 1000
             detail = _describe_mismatch(alert, _evaluate_values(store, value_expr, to_labels(alert.labels), times_ms))
             name = f"{case.id} values of {format_series(to_labels(alert.labels))}"
-            yield ConformanceCheck(name=name, agreed=not detail, detail=detail)
+            yield ConformanceCheck(name, not detail, detail)
 
 
 def _simulate_transitions(case: EvaluationCase, rule: PrometheusRule, store: SeriesStore) -> dict[Labels, Transitions]:
     """Evaluate *rule*, and return the (time in seconds, state) transitions of each label set."""
-    from gxsim.monitoring.rules.manager import evaluate_groups  # lazy import keeps other commands fast
-
     groups = [RuleGroup(name="recorded", rules=(rule,), interval_s=case.eval_interval_s)]
     transitions: dict[Labels, Transitions] = {}
     for alert in evaluate_groups(groups, store, version=VERSION, lives_ms=[(0, case.duration_s * 1000)]).activations:
@@ -156,8 +154,6 @@ def _simulate_transitions(case: EvaluationCase, rule: PrometheusRule, store: Ser
 
 def _evaluate_values(store: SeriesStore, expression: str, labels: Labels, times_ms: Ints) -> dict[float, float]:
     """Evaluate *expression* at *times_ms*. Return the values of the series with *labels*, by time in seconds."""
-    from gxsim.monitoring.promql.engine import PromQLEngine  # lazy import keeps other commands fast
-
     try:
         result = PromQLEngine(store, version=VERSION).evaluate(expression, times_ms)
     except QueryError:
@@ -188,17 +184,8 @@ def _is_close(actual: float | None, recorded: float | None) -> bool:
     return math.isclose(actual, recorded, rel_tol=1e-9, abs_tol=1e-12) or (math.isnan(actual) and math.isnan(recorded))
 
 
-FAMILY = RecordingFamily(
-    name="alerts",
-    bound=1.0,
-    forms=(
-        RecordingFormat(
-            lambda document: has_keys(document, "rule", "value_expr", "cases"), RuleRecording, replay_timelines
-        ),
-        RecordingFormat(
-            lambda document: has_keys(field_at(document, "cases", 0), "value_changes", "alerts"),
-            TimingSweep,
-            replay_sweep,
-        ),
-    ),
+_FORMS = (
+    RecordingFormat.mapping(RuleRecording, replay_timelines, "rule", "value_expr", "cases"),
+    RecordingFormat.mapping(TimingSweep, replay_sweep, "value_changes", "alerts", at=("cases", 0)),
 )
+FAMILY = RecordingFamily(name="alerts", bound=1.0, forms=_FORMS)

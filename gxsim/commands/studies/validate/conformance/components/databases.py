@@ -2,7 +2,7 @@
 
 import re
 from collections.abc import Iterator
-from itertools import pairwise
+from itertools import pairwise, starmap
 from typing import Annotated
 
 import numpy as np
@@ -14,11 +14,9 @@ from gxsim.commands.studies.validate.conformance.base.record import (
     Positive,
     RecordingFamily,
     RecordingFormat,
-    has_keys,
 )
 from gxsim.simulation.storage import databases
 from gxsim.simulation.storage.rpo_rto import age_of_last_copy
-from gxsim.util.nested_fields import field_at
 
 MB = 1e6
 LONGEST_SNAPSHOT_S = 1.0  # assumed for the few megabytes of recorded data; the recordings do not give it
@@ -76,59 +74,38 @@ class Dumps(Struct):
 
 
 def _check_commit_losses(recording: CommitLosses) -> Iterator[ConformanceCheck]:
+    """Check that no kill loses more than ``synchronous_commit`` and ``wal_writer_delay`` allow."""
     for number, run in enumerate(recording.runs):
-        yield from _check_commit_loss(number, run)
+        delay_s = float(run.wal_writer_delay.removesuffix("ms")) / 1000
+        limit = databases.asynchronous_loss_s(delay_s) if run.synchronous_commit == "off" else 0.0
+        name = f"run {number}, synchronous_commit {run.synchronous_commit}, {run.wal_writer_delay}"
+        yield _check_at_most(f"{name}: loss", run.loss_window_s, limit)
+        yield _check_equal(f"{name}: what was lost was acknowledged", run.lost, max(0, run.acked - run.recovered))
+
+
+def _check_recoveries(recording: CrashRecoveries) -> Iterator[ConformanceCheck]:
+    """Check each crash recovery time against the model, and that more WAL takes longer on an idle host."""
+    for number, run in enumerate(recording.runs):
+        wal = run.wal_since_checkpoint_mb * MB
+        name = f"run {number}, {run.series}, {run.killed}, {wal / MB:.0f} MB"
+        rest_s = run.to_accept_s - (run.redo_s + run.end_checkpoint_s)
+        yield _check_within(f"{name}: to accept", run.to_accept_s, databases.recovery_s(wal))
+        yield _check_within(f"{name}: redo rate", wal / run.redo_s, databases.REDO_RATE_BYTES)
+        yield _check_within(f"{name}: beside redo and checkpoint", rest_s, (0.0, databases.START_S[1]))
+    idle_runs = sorted((run.wal_since_checkpoint_mb, run.redo_s) for run in recording.runs if run.series == "quiet")
+    rising = all(a[1] < b[1] for a, b in pairwise(idle_runs))
+    yield ConformanceCheck("more WAL takes longer on a quiet host", rising, str(idle_runs))
 
 
 def _check_dumps(recording: Dumps) -> Iterator[ConformanceCheck]:
+    """Check the CPU time and size of each dump, and the rate of its restore."""
     for run in recording.runs:
-        yield from _check_dump(run)
-
-
-def _check_commit_loss(number: int, run: CommitLoss) -> list[ConformanceCheck]:
-    """Check that a kill loses no more than ``synchronous_commit`` and ``wal_writer_delay`` allow."""
-    delay_s = float(run.wal_writer_delay.removesuffix("ms")) / 1000
-    limit = databases.asynchronous_loss_s(delay_s) if run.synchronous_commit == "off" else 0.0
-    name = f"run {number}, synchronous_commit {run.synchronous_commit}, {run.wal_writer_delay}"
-    return [
-        _check_at_most(f"{name}: loss", run.loss_window_s, limit),
-        _check_equal(f"{name}: what was lost was acknowledged", run.lost, max(0, run.acked - run.recovered)),
-    ]
-
-
-def _check_recoveries(recording: CrashRecoveries) -> list[ConformanceCheck]:
-    """Check each crash recovery time against the model, and that more WAL takes longer on an idle host."""
-    runs = recording.runs
-    checks = []
-    for number, run in enumerate(runs):
-        wal = run.wal_since_checkpoint_mb * MB
-        name = f"run {number}, {run.series}, {run.killed}, {wal / MB:.0f} MB"
-        parts_s = run.redo_s + run.end_checkpoint_s
-        checks += [
-            _check_within(f"{name}: to accept", run.to_accept_s, databases.recovery_s(wal)),
-            _check_within(f"{name}: redo rate", wal / run.redo_s, databases.REDO_RATE_BYTES),
-            _check_within(
-                f"{name}: beside redo and checkpoint", run.to_accept_s - parts_s, (0.0, databases.START_S[1])
-            ),
-        ]
-    idle_runs = sorted((run.wal_since_checkpoint_mb, run.redo_s) for run in runs if run.series == "quiet")
-    rising = all(a[1] < b[1] for a, b in pairwise(idle_runs))
-    return [
-        *checks,
-        ConformanceCheck(name="more WAL takes longer on a quiet host", agreed=rising, detail=str(idle_runs)),
-    ]
-
-
-def _check_dump(run: Dump) -> list[ConformanceCheck]:
-    """Check the CPU time and size of a dump, and the rate of its restore."""
-    name, database = f"{run.gb} GB", run.db_bytes
-    expected = float(databases.dump_cpu_s(run.dump_Fc_Z0_bytes))
-    tolerated = ((1 - CPU_TOLERANCE) * expected, (1 + CPU_TOLERANCE) * expected)
-    return [
-        _check_within(f"{name}: CPU of pg_dump", run.dump_Fc_default_cpu_s, tolerated),
-        _check_within(f"{name}: dump over database", run.dump_Fc_default_bytes / database, databases.DUMP_RATIO),
-        _check_within(f"{name}: restore rate", database / run.restore_j1_s, databases.RESTORE_RATE_BYTES),
-    ]
+        name, database = f"{run.gb} GB", run.db_bytes
+        expected = float(databases.dump_cpu_s(run.dump_Fc_Z0_bytes))
+        tolerated = ((1 - CPU_TOLERANCE) * expected, (1 + CPU_TOLERANCE) * expected)
+        yield _check_within(f"{name}: CPU of pg_dump", run.dump_Fc_default_cpu_s, tolerated)
+        yield _check_within(f"{name}: dump over database", run.dump_Fc_default_bytes / database, databases.DUMP_RATIO)
+        yield _check_within(f"{name}: restore rate", database / run.restore_j1_s, databases.RESTORE_RATE_BYTES)
 
 
 # ---- Redis ----------------------------------------------------------------------------------------------------------
@@ -156,62 +133,49 @@ class RedisRecording(Struct):
     aof_everysec_fsync_times: tuple[FsyncTrace, ...] = ()
 
 
-def _check_redis(recording: RedisRecording) -> list[ConformanceCheck]:
+def _check_redis(recording: RedisRecording) -> Iterator[ConformanceCheck]:
     """Check the loss of each kill, and the unsynced time of each fsync trace."""
-    checks = [check for number, run in enumerate(recording.kill_runs) for check in _check_redis_kill(number, run)]
+    yield from starmap(_check_redis_kill, enumerate(recording.kill_runs))
     for number, traced in enumerate(recording.aof_everysec_fsync_times):
         starts, durations = np.array(traced.fsyncs).T
         exposed = float(databases.unsynced_s(starts, durations).max())
         close = abs(exposed - traced.worst_exposure_s) < 1e-3  # the trace has a resolution of 0.1 ms
-        checks.append(
-            ConformanceCheck(name=f"trace {number}: longest unsynced stretch", agreed=close, detail=f"{exposed:.4f} s")
-        )
-        checks.append(_check_at_most(f"trace {number}: appendfsync everysec", exposed, EVERY_SECOND_S))
-    return checks
+        yield ConformanceCheck(f"trace {number}: longest unsynced stretch", close, f"{exposed:.4f} s")
+        yield _check_at_most(f"trace {number}: appendfsync everysec", exposed, EVERY_SECOND_S)
 
 
-def _check_redis_kill(number: int, run: RedisKill) -> list[ConformanceCheck]:
+def _check_redis_kill(number: int, run: RedisKill) -> ConformanceCheck:
     """Check the writes that one kill lost against its persistence mode: AOF, periodic BGSAVE or a save rule."""
     lost_s, mode = run.loss_window_s, run.mode
     name = f"run {number}, {mode}"
     if mode.startswith("aof"):
-        return [_check_equal(f"{name}: writes lost", run.lost, 0)]
+        return _check_equal(f"{name}: writes lost", run.lost, 0)
     if every_s := run.bgsave_every_s:
         ages = age_of_last_copy(np.array([run.ran_s] * 2), every_s, np.array([0.0, LONGEST_SNAPSHOT_S]))
         near = bool((np.abs(ages - lost_s) <= SCHEDULE_S).any())
         detail = f"lost {lost_s:.2f} s, the last copy is {ages[0]:.2f} s old, or {ages[1]:.2f} s if it was not finished"
-        return [ConformanceCheck(name=f"{name} every {every_s:g} s: loss", agreed=near, detail=detail)]
+        return ConformanceCheck(f"{name} every {every_s:g} s: loss", near, detail)
     rule = re.search(r"_(\d+)s_\d+$", mode)
     after_s = float(rule[1]) if rule else 0.0
-    return [_check_at_most(f"{name}: loss", lost_s, databases.save_rule_loss_s(after_s, LONGEST_SNAPSHOT_S))]
+    return _check_at_most(f"{name}: loss", lost_s, databases.save_rule_loss_s(after_s, LONGEST_SNAPSHOT_S))
 
 
 def _check_at_most(name: str, value: float, limit: float) -> ConformanceCheck:
-    return ConformanceCheck(name=name, agreed=value <= limit, detail=f"{value:.4g} with {limit:.4g} at most")
+    return ConformanceCheck(name, value <= limit, f"{value:.4g} with {limit:.4g} at most")
 
 
 def _check_within(name: str, value: float, ends: tuple[float, float]) -> ConformanceCheck:
-    return ConformanceCheck(
-        name=name, agreed=ends[0] <= value <= ends[1], detail=f"{value:.4g} against {ends[0]:.4g}–{ends[1]:.4g}"
-    )
+    return ConformanceCheck(name, ends[0] <= value <= ends[1], f"{value:.4g} against {ends[0]:.4g}–{ends[1]:.4g}")
 
 
 def _check_equal(name: str, value: float, expected: float) -> ConformanceCheck:
-    return ConformanceCheck(name=name, agreed=value == expected, detail=f"{value:g} instead of {expected:g}")
+    return ConformanceCheck(name, value == expected, f"{value:g} instead of {expected:g}")
 
 
 _FORMS = (
-    RecordingFormat(lambda document: has_keys(document, "redis", "kill_runs"), RedisRecording, _check_redis),
-    RecordingFormat(
-        lambda document: has_keys(field_at(document, "runs", 0), "synchronous_commit"),
-        CommitLosses,
-        _check_commit_losses,
-    ),
-    RecordingFormat(
-        lambda document: has_keys(field_at(document, "runs", 0), "wal_since_checkpoint_mb"),
-        CrashRecoveries,
-        _check_recoveries,
-    ),
-    RecordingFormat(lambda document: has_keys(field_at(document, "runs", 0), "dump_Fc_Z0_bytes"), Dumps, _check_dumps),
+    RecordingFormat.mapping(RedisRecording, _check_redis, "redis", "kill_runs"),
+    RecordingFormat.mapping(CommitLosses, _check_commit_losses, "synchronous_commit", at=("runs", 0)),
+    RecordingFormat.mapping(CrashRecoveries, _check_recoveries, "wal_since_checkpoint_mb", at=("runs", 0)),
+    RecordingFormat.mapping(Dumps, _check_dumps, "dump_Fc_Z0_bytes", at=("runs", 0)),
 )
 FAMILY = RecordingFamily(name="databases", bound=0.95, forms=_FORMS)

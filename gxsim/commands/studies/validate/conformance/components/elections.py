@@ -68,33 +68,25 @@ def simulate_leader_crashes(config: CrashConfig, trials: int, rng: np.random.Gen
     return simulate_elections(contest, heard_us, rng.integers(0, tick_us, (trials, survivors)), rng)
 
 
-def replay(recording: CrashRecording) -> list[ConformanceCheck]:
-    """Check, for each configuration, the time to the first campaign and to a new leader, and the share of retries."""
-    return [check for recorded in recording.configurations for check in _check_configuration(recorded)]
-
-
-def _check_configuration(recorded: CrashResults) -> Iterator[ConformanceCheck]:
-    """Simulate ``TRIALS`` leader crashes with the *recorded* settings, and compare their statistics.
+def replay(recording: CrashRecording) -> Iterator[ConformanceCheck]:
+    """Simulate ``TRIALS`` leader crashes for each recorded configuration, and compare their statistics.
 
     Yield checks of the mean and distribution of each time in TIMES, and of how often more than one term is needed.
     """
-    name = recorded.name
-    results = simulate_leader_crashes(recorded.config, TRIALS, Streams(0).take(f"validate/{name}"))
-    for metric, column in TIMES.items():
-        times_us = getattr(results, column)
-        times_ms = times_us[times_us < NEVER] / 1000
-        summary: PercentileSummary = getattr(recorded, metric)
-        quantiles = summary.quantiles_1_to_99_percent
-        yield check_mean(f"{name} {metric} mean", times_ms, summary)
-        yield check_quantiles(
-            f"{name} {metric}", times_ms, np.arange(1, 100) / 100, quantiles, summary.count, slack=KS_SLACK
-        )
-    yield check_proportion(
-        f"{name} more than one term",
-        results.terms > 1,
-        recorded.p_more_than_one_term.p,
-        recorded.time_to_new_leader_ms.count,
-    )
+    for recorded in recording.configurations:
+        name = recorded.name
+        results = simulate_leader_crashes(recorded.config, TRIALS, Streams(0).take(f"validate/{name}"))
+        for metric, column in TIMES.items():
+            times_us = getattr(results, column)
+            times_ms = times_us[times_us < NEVER] / 1000
+            summary: PercentileSummary = getattr(recorded, metric)
+            quantiles = summary.quantiles_1_to_99_percent
+            yield check_mean(f"{name} {metric} mean", times_ms, summary)
+            yield check_quantiles(
+                f"{name} {metric}", times_ms, np.arange(1, 100) / 100, quantiles, summary.count, slack=KS_SLACK
+            )
+        share, trials = recorded.p_more_than_one_term.p, recorded.time_to_new_leader_ms.count
+        yield check_proportion(f"{name} more than one term", results.terms > 1, share, trials)
 
 
 def _us(milliseconds: float) -> int:

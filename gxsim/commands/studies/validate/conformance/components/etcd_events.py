@@ -6,15 +6,9 @@ from itertools import pairwise
 import numpy as np
 from msgspec import Struct
 
-from gxsim.commands.studies.validate.conformance.base.record import (
-    ConformanceCheck,
-    RecordingFamily,
-    RecordingFormat,
-    has_keys,
-)
+from gxsim.commands.studies.validate.conformance.base.record import ConformanceCheck, RecordingFamily, RecordingFormat
 from gxsim.commands.studies.validate.conformance.base.sampled import check_mean, summarize_sample
-from gxsim.commands.studies.validate.conformance.components.etcd_settings import EtcdSettings, settings_from_name
-from gxsim.util.nested_fields import field_at
+from gxsim.commands.studies.validate.conformance.components.etcd_settings import RecordedEtcdConfig, settings_from_name
 from gxsim.util.rng import Streams
 
 STAGES = ("events", "after_kill", "after_restart", "events_since_deaf")
@@ -64,7 +58,7 @@ def replay(trials: Sequence[LoggedTrial]) -> list[ConformanceCheck]:
     return [*checks, *(check for config, ticks in pauses.items() for check in _check_mean_pause(config, ticks))]
 
 
-def _check_first_campaign(name: str, trial: LoggedTrial, settings: EtcdSettings) -> Iterator[ConformanceCheck]:
+def _check_first_campaign(name: str, trial: LoggedTrial, settings: RecordedEtcdConfig) -> Iterator[ConformanceCheck]:
     """Check that the first campaign comes E - 2 to 2E - 1 ticks after the leader dies, for an election timeout E.
 
     The lower bound is two ticks short because the first and last ticks are partial.
@@ -74,13 +68,13 @@ def _check_first_campaign(name: str, trial: LoggedTrial, settings: EtcdSettings)
         low, high = settings.election_ticks - 2, 2 * settings.election_ticks - 1
         ticks = (min(campaigns) - NOISE_MS) / settings.heartbeat_ms, min(campaigns) / settings.heartbeat_ms
         yield ConformanceCheck(
-            name=f"{name} first campaign",
-            agreed=ticks[0] <= high and ticks[1] >= low,
-            detail=f"{ticks[1]:.1f} ticks after the kill, expected {low} to {high}",
+            f"{name} first campaign",
+            ticks[0] <= high and ticks[1] >= low,
+            f"{ticks[1]:.1f} ticks after the kill, expected {low} to {high}",
         )
 
 
-def _campaign_pauses(events: Sequence[EtcdLogEvent], settings: EtcdSettings) -> list[float]:
+def _campaign_pauses(events: Sequence[EtcdLogEvent], settings: RecordedEtcdConfig) -> list[float]:
     """Return the ticks between consecutive campaigns of one kind by one member, with no other event in between."""
     pauses = []
     for member in {event.member for event in events}:
@@ -91,12 +85,12 @@ def _campaign_pauses(events: Sequence[EtcdLogEvent], settings: EtcdSettings) -> 
     return pauses
 
 
-def _check_whole_ticks(name: str, pause: float, settings: EtcdSettings) -> ConformanceCheck:
+def _check_whole_ticks(name: str, pause: float, settings: RecordedEtcdConfig) -> ConformanceCheck:
     """Check that a *pause* is a whole number of ticks from E to 2E - 1, as a randomized election timeout is."""
     low, high = settings.election_ticks, 2 * settings.election_ticks - 1
     whole = abs(pause - round(pause)) <= TICK_TOLERANCE and low <= round(pause) <= high
     detail = f"{pause:.2f} ticks, expected a whole number {low} to {high}"
-    return ConformanceCheck(name=f"{name} pause", agreed=whole, detail=detail)
+    return ConformanceCheck(f"{name} pause", whole, detail)
 
 
 def _check_mean_pause(config: str, pauses: Sequence[float]) -> Iterator[ConformanceCheck]:
@@ -114,17 +108,11 @@ def _check_election_safety(name: str, events: Sequence[EtcdLogEvent]) -> Iterato
     if elected:
         terms = {event.term for event in elected}
         yield ConformanceCheck(
-            name=f"{name} one leader", agreed=len(terms) == len(elected), detail=f"{len(elected)} in {len(terms)} terms"
+            f"{name} one leader", len(terms) == len(elected), f"{len(elected)} in {len(terms)} terms"
         )
         never_candidates = [event.member for event in elected if (event.member, event.term) not in candidacies]
-        yield ConformanceCheck(
-            name=f"{name} stood", agreed=not never_candidates, detail=f"{never_candidates} led without having stood"
-        )
+        yield ConformanceCheck(f"{name} stood", not never_candidates, f"{never_candidates} led without having stood")
 
 
-_FORM = RecordingFormat(
-    lambda document: any(has_keys(field_at(document, 0), "config", stage) for stage in STAGES),
-    tuple[LoggedTrial, ...],
-    replay,
-)
-FAMILY = RecordingFamily(name="etcd_events", bound=0.9, forms=(_FORM,))
+_FORMS = tuple(RecordingFormat.table(LoggedTrial, replay, "config", stage) for stage in STAGES)
+FAMILY = RecordingFamily(name="etcd_events", bound=0.9, forms=_FORMS)

@@ -1,6 +1,6 @@
 """Check leader failover against recordings of real etcd, as summaries or single trials. Tolerances allow for load."""
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 import numpy as np
@@ -14,8 +14,6 @@ from gxsim.commands.studies.validate.conformance.base.record import (
     NotNegative,
     RecordingFamily,
     RecordingFormat,
-    first_value,
-    has_keys,
 )
 from gxsim.commands.studies.validate.conformance.base.sampled import (
     SampleSummary,
@@ -23,20 +21,14 @@ from gxsim.commands.studies.validate.conformance.base.sampled import (
     check_mean,
     check_proportion,
     check_quantiles,
-    group_by_config,
+    for_each_config,
     numeric_column,
     summarize_sample,
 )
-from gxsim.commands.studies.validate.conformance.components.etcd_settings import (
-    EtcdSettings,
-    Members,
-    RecordedEtcdConfig,
-    settings_from_config,
-)
+from gxsim.commands.studies.validate.conformance.components.etcd_settings import Members, RecordedEtcdConfig
 from gxsim.simulation.raft.profiles import RaftProfile
 from gxsim.util.kernels.commit import commit_latency
 from gxsim.util.kernels.election import ElectionConfig, draw_last_heard, simulate_elections
-from gxsim.util.nested_fields import field_at
 from gxsim.util.rng import Streams
 
 TRIALS = 20_000
@@ -61,22 +53,22 @@ class SimulatedKills:
     request_timeout_ms: float
 
 
-def simulate_leader_kills(name: str, settings: EtcdSettings, one_way_ms: float) -> SimulatedKills:
-    """Simulate ``TRIALS`` leader kills under the recordings' write load. *name* selects the random stream.
+def simulate_leader_kills(config: RecordedEtcdConfig) -> SimulatedKills:
+    """Simulate ``TRIALS`` leader kills under the recordings' write load. The label selects the random stream.
 
     Clients whose write went to the dead leader time out and retry. The first one to do so makes the first write.
     """
-    voters, tick_us = settings.members, settings.heartbeat_ms * 1000
-    delay_us = LOOPBACK_US + round(one_way_ms * 1000)
-    rng = Streams(0).take(f"validate/{name}")
-    profile = RaftProfile(tick_s=tick_us / 1e6, election_ticks=settings.election_ticks)
+    voters, tick_us = config.members, config.heartbeat_ms * 1000
+    delay_us = LOOPBACK_US + round(config.oneway_ms * 1000)
+    rng = Streams(0).take(f"validate/{config.label}")
+    profile = RaftProfile(tick_s=tick_us / 1e6, election_ticks=config.election_ticks)
     contest = ElectionConfig(
         voters=voters,
         tick_us=tick_us,
         delays_us=np.full((voters - 1, voters - 1), delay_us),
         persist_us=PERSIST_US,
         election_ticks=profile.election_ticks,
-        pre_vote=settings.pre_vote,
+        pre_vote=config.prevote,
     )
     proposals = max(1, WRITES_PER_S * tick_us // 1_000_000)
     heard_us = draw_last_heard(contest, np.full(voters - 1, delay_us), rng, trials=TRIALS, proposals_per_tick=proposals)
@@ -84,7 +76,7 @@ def simulate_leader_kills(name: str, settings: EtcdSettings, one_way_ms: float) 
     between_s = delay_us / 1e6 * (1 - np.eye(voters))
     survivors = np.arange(voters) > 0
     commit_s = commit_latency(between_s, survivors, persist_s=PERSIST_US / 1e6, leader_writes_first=False)[1]
-    attempt_ms = FAR_ATTEMPT_MS if one_way_ms else ATTEMPT_MS
+    attempt_ms = FAR_ATTEMPT_MS if config.oneway_ms else ATTEMPT_MS
     abandoned_ms = rng.uniform(0, attempt_ms, (TRIALS, voters - 1)).min(axis=1)
     return SimulatedKills(
         first_campaign_ms=results.first_campaign_us / 1000,
@@ -129,28 +121,15 @@ class FailoverTrial(Struct, kw_only=True):
     single_put_result: str = ""
 
 
-def _check_summaries(recorded: Mapping[str, FailoverSummary]) -> list[ConformanceCheck]:
-    return [check for config_summary in recorded.values() for check in _check_summary(config_summary)]
-
-
-def _check_all_trials(rows: Sequence[FailoverTrial]) -> list[ConformanceCheck]:
-    return [check for name, trials in group_by_config(rows).items() for check in _check_trials(name, trials)]
-
-
 def _check_summary(recorded: FailoverSummary) -> Iterator[ConformanceCheck]:
     """Simulate leader kills and compare them with the *recorded* summary.
 
     Check the times to the first campaign and the new leader, each write without retry, and how often the election takes
     more than one term.
     """
-    config = recorded.config
-    name = config.label
-    settings = settings_from_config(config)
-    simulated = simulate_leader_kills(name, settings, config.oneway_ms)
-    for milestone, times_ms in (
-        ("first_campaign", simulated.first_campaign_ms),
-        ("new_leader", simulated.new_leader_ms),
-    ):
+    name, simulated = recorded.config.label, simulate_leader_kills(recorded.config)
+    for milestone in ("first_campaign", "new_leader"):
+        times_ms = getattr(simulated, f"{milestone}_ms")
         recorded_times: SampleSummary = getattr(recorded, f"kill_to_{milestone}_ms")
         levels = np.array([float(level.removeprefix("p")) / 100 for level in recorded_times.quantiles])
         values = list(recorded_times.quantiles.values())
@@ -172,13 +151,15 @@ def _check_trials(name: str, rows: Sequence[FailoverTrial]) -> Iterator[Conforma
     the election takes more than one term.
     """
     first_row = rows[0]
-    settings = EtcdSettings(
+    config = RecordedEtcdConfig(
+        label=name,
         members=first_row.members,
         heartbeat_ms=first_row.heartbeat_ms,
         election_ms=first_row.election_ms,
-        pre_vote=first_row.prevote,
+        prevote=first_row.prevote,
+        oneway_ms=first_row.one_way_delay_ms,
     )
-    simulated = simulate_leader_kills(name, settings, first_row.one_way_delay_ms)
+    simulated = simulate_leader_kills(config)
     for milestone in ("first_campaign_ms", "new_leader_ms", "first_write_ms"):
         recorded_ms = numeric_column(rows, f"t_{milestone}")
         yield check_mean(
@@ -195,22 +176,14 @@ def _check_trials(name: str, rows: Sequence[FailoverTrial]) -> Iterator[Conforma
 def _check_single_put(name: str, latency_ms: float, succeeded: bool, simulated: SimulatedKills) -> ConformanceCheck:
     """Check that a write without retry, forwarded to the dead leader, fails at the member's request timeout."""
     return ConformanceCheck(
-        name=f"{name} patient write",
-        agreed=abs(latency_ms - simulated.request_timeout_ms) <= NOISE_MS and not succeeded,
-        detail=f"fails after {simulated.request_timeout_ms:.0f} ms, recorded {latency_ms:.0f} ms",
+        f"{name} patient write",
+        abs(latency_ms - simulated.request_timeout_ms) <= NOISE_MS and not succeeded,
+        f"fails after {simulated.request_timeout_ms:.0f} ms, recorded {latency_ms:.0f} ms",
     )
 
 
 _FORMS = (
-    RecordingFormat(
-        lambda document: has_keys(first_value(document), "config", "kill_to_first_write_ms"),
-        dict[str, FailoverSummary],
-        _check_summaries,
-    ),
-    RecordingFormat(
-        lambda document: has_keys(field_at(document, 0), "t_first_write_ms", "heartbeat_ms"),
-        tuple[FailoverTrial, ...],
-        _check_all_trials,
-    ),
+    RecordingFormat.summaries(FailoverSummary, _check_summary, "config", "kill_to_first_write_ms"),
+    RecordingFormat.table(FailoverTrial, for_each_config(_check_trials), "t_first_write_ms", "heartbeat_ms"),
 )
 FAMILY = RecordingFamily(name="etcd_failover", bound=0.9, forms=_FORMS)

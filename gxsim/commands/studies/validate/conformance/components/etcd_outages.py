@@ -1,11 +1,11 @@
 """Check against recordings of real etcd in which a member receives nothing for a while ("deaf"), or quorum is lost."""
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import replace
-from typing import Any, Literal
+from collections.abc import Iterator, Sequence
+from typing import Literal
 
 import numpy as np
 from msgspec import Struct
+from msgspec.structs import replace
 from numpy.typing import NDArray
 
 from gxsim.commands.studies.validate.conformance.base.record import (
@@ -14,31 +14,28 @@ from gxsim.commands.studies.validate.conformance.base.record import (
     RecordingFamily,
     RecordingFormat,
     Share,
-    first_value,
-    has_keys,
 )
 from gxsim.commands.studies.validate.conformance.base.sampled import (
     SampleSummary,
-    TrialRow,
     check_distribution,
     check_mean,
     check_proportion,
-    group_by_config,
+    for_each_config,
     numeric_column,
 )
 from gxsim.commands.studies.validate.conformance.components.etcd_settings import (
-    EtcdSettings,
     Members,
     RecordedEtcdConfig,
-    settings_from_config,
     settings_from_name,
 )
-from gxsim.commands.studies.validate.conformance.components.raft_partitions import PartitionOutcome, simulate_partition
-from gxsim.commands.studies.validate.conformance.components.raft_partitions import PartitionSettings as PartitionConfig
+from gxsim.commands.studies.validate.conformance.components.raft_partitions import (
+    PartitionOutcome,
+    PartitionSettings,
+    simulate_partition,
+)
 from gxsim.simulation.raft.group import RaftCluster, uniform_delays
 from gxsim.simulation.raft.profiles import RaftProfile
 from gxsim.simulation.raft.voter import VoterRole
-from gxsim.util.nested_fields import field_at
 from gxsim.util.rng import Streams
 
 DEAF_TRIALS, LOSS_TRIALS = 24, 200
@@ -103,37 +100,19 @@ class QuorumLossTrial(Struct, kw_only=True):
     put: str
 
 
-def _for_each_config[Row: TrialRow](
-    check_trials: Callable[[str, list[Row]], Iterator[ConformanceCheck]],
-) -> Callable[[Sequence[Row]], Iterator[ConformanceCheck]]:
-    """Build a replay function that applies *check_trials* to the rows of each configuration."""
-    return lambda rows: (
-        check for name, config_rows in group_by_config(rows).items() for check in check_trials(name, config_rows)
-    )
-
-
-def _for_each_summary(
-    check_summary: Callable[[Any], Iterator[ConformanceCheck]],
-) -> Callable[[Mapping[str, Any]], Iterator[ConformanceCheck]]:
-    """Build a replay function that applies *check_summary* to each configuration of a summary file."""
-    return lambda document: (check for recorded in document.values() for check in check_summary(recorded))
-
-
-def simulate_deaf_member(
-    name: str, mode: DeafMode, settings: EtcdSettings, one_way_ms: float
-) -> list[PartitionOutcome]:
+def simulate_deaf_member(name: str, mode: DeafMode, settings: RecordedEtcdConfig) -> list[PartitionOutcome]:
     """Simulate trials in which one etcd member receives no messages for a while and then recovers.
 
     *mode* says whether it is the leader or a follower. *name* selects the random stream.
     """
-    config = PartitionConfig(
+    config = PartitionSettings(
         scenario=mode,
         nodes=settings.members,
         tick_ms=settings.heartbeat_ms,
         election_tick=settings.election_ticks,
-        one_way_delay_min_ms=LOOPBACK_MS + one_way_ms,
-        one_way_delay_max_ms=LOOPBACK_MS + one_way_ms,
-        prevote=settings.pre_vote,
+        one_way_delay_min_ms=LOOPBACK_MS + settings.oneway_ms,
+        one_way_delay_max_ms=LOOPBACK_MS + settings.oneway_ms,
+        prevote=settings.prevote,
         check_quorum=True,
         proposals_per_tick=4,
         persist_ms=PERSIST_MS,
@@ -148,7 +127,7 @@ def _check_deaf_summary(recorded: DeafSummary) -> Iterator[ConformanceCheck]:
     Check how often an election follows its recovery, the time until the last election, and the increase of the term.
     """
     config, name = recorded.config, recorded.config.label
-    trials = simulate_deaf_member(name, config.mode, settings_from_config(config), config.oneway_ms)
+    trials = simulate_deaf_member(name, config.mode, config)
     unseated = np.array([outcome.elections_after_heal > 0 for outcome in trials])
     yield check_proportion(f"{name} unseats", unseated, recorded.election_won_after_heal_share, recorded.trials)
     settled_ms = np.array([outcome.last_election_ms for outcome in trials])[unseated]
@@ -164,15 +143,13 @@ def _check_deaf_trials(name: str, rows: Sequence[DeafTrial]) -> Iterator[Conform
     Check how often an election follows its recovery, the time until the last election, and the increase of the term.
     """
     mode: DeafMode = "deaf_leader" if rows[0].deaf_member == "leader" else "deaf_follower"
-    settings = replace(settings_from_name(name), members=rows[0].members, pre_vote=rows[0].prevote)
-    trials = simulate_deaf_member(f"{name} trials", mode, settings, 0.0)
+    settings = replace(settings_from_name(name), members=rows[0].members, prevote=rows[0].prevote)
+    trials = simulate_deaf_member(f"{name} trials", mode, settings)
     unseated = np.array([outcome.elections_after_heal > 0 for outcome in trials])
     won = numeric_column(rows, "elections_won_after_heal")
     yield check_proportion(f"{name} unseated", unseated, float(np.mean(won > 0)), len(rows))
-    settled_ms, recorded_ms = (
-        np.array([outcome.last_election_ms for outcome in trials])[unseated],
-        numeric_column(rows, "heal_to_last_election_ms"),
-    )
+    settled_ms = np.array([outcome.last_election_ms for outcome in trials])[unseated]
+    recorded_ms = numeric_column(rows, "heal_to_last_election_ms")
     if len(settled_ms) and len(recorded_ms):
         yield check_distribution(f"{name} time to settle", settled_ms, recorded_ms, slack=NOISE_SHARE)
     grown = numeric_column(rows, "highest_term_at_heal") - numeric_column(rows, "term_before")
@@ -185,7 +162,7 @@ def _check_quorum_loss_summary(recorded: QuorumLossSummary) -> Iterator[Conforma
     config = recorded.config
     profile = RaftProfile(
         tick_s=config.heartbeat_ms / 1000,
-        election_ticks=config.election_ms // config.heartbeat_ms,
+        election_ticks=config.election_ticks,
         pre_vote=config.prevote,
         persist_s=PERSIST_MS / 1000,
     )
@@ -217,10 +194,8 @@ def _check_quorum_loss_trials(name: str, rows: Sequence[QuorumLossTrial]) -> Ite
             continue
         rng = Streams(0).take(f"validate/{name} trials {case}")
         simulated_ms = simulate_quorum_loss(profile, rows[0].members, leader_too=is_leader_killed, rng=rng) * 1000
-        stepdown_ms, recorded_ms = (
-            simulated_ms[~np.isnan(simulated_ms[:, 0]), 0],
-            numeric_column(runs, "surviving_leader_stepdown_ms"),
-        )
+        stepdown_ms = simulated_ms[~np.isnan(simulated_ms[:, 0]), 0]
+        recorded_ms = numeric_column(runs, "surviving_leader_stepdown_ms")
         if len(recorded_ms):
             yield check_distribution(f"{name} {case} stepdown", stepdown_ms, recorded_ms, slack=NOISE_SHARE)
         write_ms, wrote_ms = simulated_ms[:, 1] + START_MS, numeric_column(runs, "restart_to_first_write_ms")
@@ -229,9 +204,9 @@ def _check_quorum_loss_trials(name: str, rows: Sequence[QuorumLossTrial]) -> Ite
         timed_out = all("deadline exceeded" in answer for answer in (row.linearizable_read, row.put))
         no_writes = row.writes_started_after_kill_that_succeeded == 0
         yield ConformanceCheck(
-            name=f"{name} no quorum",
-            agreed=timed_out and no_writes and row.serializable_read == "ok",
-            detail=f"local read {row.serializable_read}, write {row.put}",
+            f"{name} no quorum",
+            timed_out and no_writes and row.serializable_read == "ok",
+            f"local read {row.serializable_read}, write {row.put}",
         )
 
 
@@ -266,28 +241,12 @@ def simulate_quorum_loss(profile: RaftProfile, voters: int, *, leader_too: bool,
     return np.array(results)
 
 
+_DEAF_COLUMNS = ("deaf_member", "deaf_ms", "heal_to_last_election_ms")
+_QUORUM_LOSS_COLUMNS = ("leader_among_killed", "restart_to_first_write_ms", "linearizable_read")
 _FORMS = (
-    RecordingFormat(
-        lambda document: has_keys(field_at(document, 0), "deaf_member", "deaf_ms", "heal_to_last_election_ms"),
-        tuple[DeafTrial, ...],
-        _for_each_config(_check_deaf_trials),
-    ),
-    RecordingFormat(
-        lambda document: has_keys(
-            field_at(document, 0), "leader_among_killed", "restart_to_first_write_ms", "linearizable_read"
-        ),
-        tuple[QuorumLossTrial, ...],
-        _for_each_config(_check_quorum_loss_trials),
-    ),
-    RecordingFormat(
-        lambda document: has_keys(first_value(document), "config", "heal_to_last_election_ms"),
-        dict[str, DeafSummary],
-        _for_each_summary(_check_deaf_summary),
-    ),
-    RecordingFormat(
-        lambda document: has_keys(first_value(document), "leader_killed", "leader_survived_kill"),
-        dict[str, QuorumLossSummary],
-        _for_each_summary(_check_quorum_loss_summary),
-    ),
+    RecordingFormat.table(DeafTrial, for_each_config(_check_deaf_trials), *_DEAF_COLUMNS),
+    RecordingFormat.table(QuorumLossTrial, for_each_config(_check_quorum_loss_trials), *_QUORUM_LOSS_COLUMNS),
+    RecordingFormat.summaries(DeafSummary, _check_deaf_summary, "config", "heal_to_last_election_ms"),
+    RecordingFormat.summaries(QuorumLossSummary, _check_quorum_loss_summary, "leader_killed", "leader_survived_kill"),
 )
 FAMILY = RecordingFamily(name="etcd_outages", bound=0.9, forms=_FORMS)

@@ -1,7 +1,6 @@
 """Read the settings of a recorded etcd configuration from its name, such as ``e35_n5_hb100_pv``, or its summary."""
 
 import re
-from dataclasses import dataclass
 from typing import Annotated
 
 from msgspec import Meta, Struct
@@ -25,38 +24,19 @@ class RecordedEtcdConfig(Struct, kw_only=True):
     oneway_ms: NotNegative = 0.0
     mode: str = ""
 
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class EtcdSettings:
-    """The member count and timers of a configuration."""
-
-    members: int
-    heartbeat_ms: int
-    election_ms: int
-    pre_vote: bool
-
     @property
     def election_ticks(self) -> int:
         return self.election_ms // self.heartbeat_ms
 
 
-def settings_from_name(name: str) -> EtcdSettings:
+def settings_from_name(name: str) -> RecordedEtcdConfig:
     """Parse the settings in a configuration's *name*, with etcd's defaults for the rest. See the recordings' README."""
     members, heartbeat = re.search(r"_n(\d+)", name), re.search(r"_hb(\d+)", name)
     heartbeat_ms = int(heartbeat[1]) if heartbeat else 100
-    return EtcdSettings(
+    return RecordedEtcdConfig(
+        label=name,
         members=int(members[1]) if members else 3,
         heartbeat_ms=heartbeat_ms,
         election_ms=ELECTION_MS.get(heartbeat_ms, 10 * heartbeat_ms),
-        pre_vote="_pv" in name,
-    )
-
-
-def settings_from_config(config: RecordedEtcdConfig) -> EtcdSettings:
-    """Convert the ``config`` of a summary to settings."""
-    return EtcdSettings(
-        members=config.members,
-        heartbeat_ms=config.heartbeat_ms,
-        election_ms=config.election_ms,
-        pre_vote=config.prevote,
+        prevote="_pv" in name,
     )

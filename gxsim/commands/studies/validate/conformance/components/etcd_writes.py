@@ -4,7 +4,8 @@ On loopback a write consists of disk, CPU and client time, which is only known t
 machine. Over delayed links, round trips dominate, and the comparison is tight.
 """
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from typing import Any
 
 import numpy as np
 from msgspec import Struct
@@ -17,17 +18,16 @@ from gxsim.commands.studies.validate.conformance.base.record import (
     RecordingFamily,
     RecordingFormat,
     first_value,
-    has_keys,
 )
-from gxsim.commands.studies.validate.conformance.base.sampled import group_by_config, numeric_column
+from gxsim.commands.studies.validate.conformance.base.sampled import for_each_config, numeric_column
 from gxsim.commands.studies.validate.conformance.components.etcd_settings import (
     Members,
     RecordedEtcdConfig,
     settings_from_name,
 )
+from gxsim.commands.studies.validate.conformance.components.raft_partitions import is_election_win
 from gxsim.simulation.raft.group import RaftCluster, uniform_delays
 from gxsim.simulation.raft.profiles import PROFILES
-from gxsim.simulation.raft.voter import VoterRole
 from gxsim.util.kernels.commit import commit_latency
 from gxsim.util.nested_fields import field_at
 from gxsim.util.rng import Streams
@@ -117,9 +117,9 @@ def _check_median(name: str, median_ms: float, members: int, one_way_ms: float, 
     """Check the recorded *median_ms* of writes sent *via* the leader or a follower against the model."""
     expected_ms = write_latencies_ms(members, one_way_ms)[via == "follower"]
     return ConformanceCheck(
-        name=f"{name} write via {via}",
-        agreed=abs(median_ms - expected_ms) <= WRITE_MS + LATENCY_TOLERANCE * expected_ms,
-        detail=f"median {expected_ms:.1f} ms, recorded {median_ms:.1f} ms",
+        f"{name} write via {via}",
+        abs(median_ms - expected_ms) <= WRITE_MS + LATENCY_TOLERANCE * expected_ms,
+        f"median {expected_ms:.1f} ms, recorded {median_ms:.1f} ms",
     )
 
 
@@ -129,7 +129,7 @@ def _check_delayed_links(recording: Sequence[DelayedLinkRun]) -> Iterator[Confor
         config, elected = recorded.config, recorded.new_leaders_in_window
         if recorded.write_latency_via_leader_ms is None:
             continue
-        yield ConformanceCheck(name=f"{config.label} no election", agreed=elected == 0, detail=f"{elected} new leaders")
+        yield ConformanceCheck(f"{config.label} no election", elected == 0, f"{elected} new leaders")
         for via in VIAS:
             latency_ms: LatencySummary | None = getattr(recorded, f"write_latency_via_{via}_ms")
             if latency_ms:
@@ -143,36 +143,33 @@ def _check_loopback(recording: Sequence[LoopbackRun]) -> Iterator[ConformanceChe
         median_ms = recorded.write_latency_ms.quantiles.p50
         yield _check_median(config.label, median_ms, config.members, config.oneway_ms, recorded.via)
         steady = not recorded.failed and not recorded.leader_changed
-        yield ConformanceCheck(name=f"{name} steady", agreed=steady, detail="failed writes, or another leader")
+        yield ConformanceCheck(f"{name} steady", steady, "failed writes, or another leader")
 
 
-def _check_writes(rows: Sequence[RecordedWrite]) -> Iterator[ConformanceCheck]:
+def _check_writes(name: str, writes: Sequence[RecordedWrite]) -> Iterator[ConformanceCheck]:
     """Check single writes: their medians, the lower bound from round trips, and the cost of forwarding."""
-    for name, writes in group_by_config(rows).items():
-        members, one_way_ms = writes[0].members, writes[0].one_way_delay_ms
-        latencies_ms = {via: numeric_column([row for row in writes if row.via == via], "latency_ms") for via in VIAS}
-        for trips, (via, latency_ms) in enumerate(latencies_ms.items(), 1):
-            if not len(latency_ms):
-                continue
-            yield _check_median(name, float(np.median(latency_ms)), members, one_way_ms, via)
-            floor_ms = trips * 2 * one_way_ms
-            faster = int(np.sum(latency_ms < floor_ms))
-            yield ConformanceCheck(
-                name=f"{name} floor via {via}",
-                agreed=faster == 0,
-                detail=f"{faster} writes in less than {trips} round trips, {floor_ms:g} ms",
-            )
-        if all(map(len, latencies_ms.values())):
-            yield _check_forwarding(name, latencies_ms["leader"], latencies_ms["follower"], LOOPBACK_MS + one_way_ms)
+    members, one_way_ms = writes[0].members, writes[0].one_way_delay_ms
+    latencies_ms = {via: numeric_column([row for row in writes if row.via == via], "latency_ms") for via in VIAS}
+    for trips, (via, latency_ms) in enumerate(latencies_ms.items(), 1):
+        if not len(latency_ms):
+            continue
+        yield _check_median(name, float(np.median(latency_ms)), members, one_way_ms, via)
+        floor_ms = trips * 2 * one_way_ms
+        faster = int(np.sum(latency_ms < floor_ms))
+        yield ConformanceCheck(
+            f"{name} floor via {via}", faster == 0, f"{faster} writes in less than {trips} round trips, {floor_ms:g} ms"
+        )
+    if all(map(len, latencies_ms.values())):
+        yield _check_forwarding(name, latencies_ms["leader"], latencies_ms["follower"], LOOPBACK_MS + one_way_ms)
 
 
 def _check_forwarding(name: str, leader_ms: NDArray, follower_ms: NDArray, link_ms: float) -> ConformanceCheck:
     """Check that forwarding by a follower adds one round trip to the median latency."""
     added_ms = float(np.median(follower_ms) - np.median(leader_ms))
     return ConformanceCheck(
-        name=f"{name} forwarding",
-        agreed=abs(added_ms - 2 * link_ms) <= FORWARD_MS + LATENCY_TOLERANCE * 2 * link_ms,
-        detail=f"a follower adds {2 * link_ms:.1f} ms, recorded {added_ms:.1f} ms",
+        f"{name} forwarding",
+        abs(added_ms - 2 * link_ms) <= FORWARD_MS + LATENCY_TOLERANCE * 2 * link_ms,
+        f"a follower adds {2 * link_ms:.1f} ms, recorded {added_ms:.1f} ms",
     )
 
 
@@ -191,30 +188,23 @@ def simulate_follower_kills(members: int) -> tuple[int, int]:
         group.crash(next(i for i in rng.permutation(members).tolist() if i != leader))
         list(group.propose(leader, 10))
         moments = list(group.advance(group.now_s + SECONDS_AFTER))
-        elected += any(
-            moment.after.role is VoterRole.LEADER and moment.before.role is not VoterRole.LEADER for moment in moments
-        )
+        elected += any(map(is_election_win, moments))
         stalled += group.voters[leader].commit < group.voters[leader].log.last_index
     return elected, stalled
 
 
-def _check_follower_kills(rows: Sequence[FollowerKill]) -> Iterator[ConformanceCheck]:
+def _check_follower_kills(name: str, trials: Sequence[FollowerKill]) -> Iterator[ConformanceCheck]:
     """Check that no follower kill changes the leader, pauses writes for an election timeout, or slows them."""
-    for name, trials in group_by_config(rows).items():
-        changed = sum(row.leader_changed for row in trials)
-        settings = settings_from_name(name)
-        yield _check_leader_stays(name, changed, settings.members)
-        for row in trials:
-            gap_ms = row.max_gap_after_ms
-            yield ConformanceCheck(
-                name=f"{name} gap",
-                agreed=gap_ms < settings.election_ms,
-                detail=f"no election, but no write for {gap_ms:.0f} ms",
-            )
-            pace = row.writes_after / SECONDS_AFTER / row.writes_before_1s
-            yield ConformanceCheck(
-                name=f"{name} pace", agreed=pace >= MIN_RATE_FRACTION, detail=f"{pace:.2f} of the writes before"
-            )
+    changed = sum(row.leader_changed for row in trials)
+    settings = settings_from_name(name)
+    yield _check_leader_stays(name, changed, settings.members)
+    for row in trials:
+        gap_ms = row.max_gap_after_ms
+        yield ConformanceCheck(
+            f"{name} gap", gap_ms < settings.election_ms, f"no election, but no write for {gap_ms:.0f} ms"
+        )
+        pace = row.writes_after / SECONDS_AFTER / row.writes_before_1s
+        yield ConformanceCheck(f"{name} pace", pace >= MIN_RATE_FRACTION, f"{pace:.2f} of the writes before")
 
 
 def _check_follower_kill_summary(document: Mapping[str, FollowerKillSummary]) -> Iterator[ConformanceCheck]:
@@ -223,42 +213,29 @@ def _check_follower_kill_summary(document: Mapping[str, FollowerKillSummary]) ->
         yield _check_leader_stays(name, recorded.leader_changed, recorded.config.members)
         longest_ms = recorded.longest_gap_between_writes_3_election_timeouts_after_kill_ms.max
         election_ms = recorded.config.election_ms
-        yield ConformanceCheck(
-            name=f"{name} longest gap", agreed=longest_ms < election_ms, detail=f"no write for {longest_ms:.0f} ms"
-        )
+        yield ConformanceCheck(f"{name} longest gap", longest_ms < election_ms, f"no write for {longest_ms:.0f} ms")
 
 
 def _check_leader_stays(name: str, changed: int, members: int) -> ConformanceCheck:
     """Check that neither the recording nor the simulation elects a new leader after a follower kill."""
     elected, stalled = simulate_follower_kills(members)
     return ConformanceCheck(
-        name=f"{name} leader",
-        agreed=changed == elected == stalled == 0,
-        detail=f"{elected} elections and {stalled} stalls, recorded {changed} new leaders",
+        f"{name} leader",
+        changed == elected == stalled == 0,
+        f"{elected} elections and {stalled} stalls, recorded {changed} new leaders",
     )
 
 
+def _has_mode(mode: str) -> Callable[[Any], bool]:
+    return lambda document: field_at(document, 0, "config", "mode") == mode
+
+
+_KILL_COLUMNS = ("config", "max_gap_before_ms", "max_gap_after_ms", "leader_changed")
 _FORMS = (
-    RecordingFormat(
-        lambda document: field_at(document, 0, "config", "mode") == "stability",
-        tuple[DelayedLinkRun, ...],
-        _check_delayed_links,
-    ),
-    RecordingFormat(
-        lambda document: field_at(document, 0, "config", "mode") == "steady", tuple[LoopbackRun, ...], _check_loopback
-    ),
-    RecordingFormat(
-        lambda document: has_keys(field_at(document, 0), "config", "members", "via", "latency_ms"),
-        tuple[RecordedWrite, ...],
-        _check_writes,
-    ),
-    RecordingFormat(
-        lambda document: has_keys(
-            field_at(document, 0), "config", "max_gap_before_ms", "max_gap_after_ms", "leader_changed"
-        ),
-        tuple[FollowerKill, ...],
-        _check_follower_kills,
-    ),
+    RecordingFormat(_has_mode("stability"), tuple[DelayedLinkRun, ...], _check_delayed_links),
+    RecordingFormat(_has_mode("steady"), tuple[LoopbackRun, ...], _check_loopback),
+    RecordingFormat.table(RecordedWrite, for_each_config(_check_writes), "config", "members", "via", "latency_ms"),
+    RecordingFormat.table(FollowerKill, for_each_config(_check_follower_kills), *_KILL_COLUMNS),
     RecordingFormat(
         lambda document: field_at(first_value(document), "config", "mode") == "followerkill",
         dict[str, FollowerKillSummary],

@@ -32,7 +32,6 @@ from gxsim.simulation.raft.group import RaftCluster, uniform_delays
 from gxsim.simulation.raft.profiles import PROFILES
 from gxsim.simulation.raft.voter import NO_MEMBER, VoterRole
 from gxsim.util.kernels.batching import BlockCutterRules, cut_blocks
-from gxsim.util.nested_fields import field_at
 from gxsim.util.rng import Streams
 
 ORDERERS = 5
@@ -110,6 +109,17 @@ class TrialLog(Struct):
     fresh_stream_orderer_sent_ack_status_deliver: tuple[tuple[int, float, float, str, float | None], ...] | None = None
 
 
+def cutting_rules(timeout_s: float, count: int, preferred_bytes: int) -> BlockCutterRules:
+    return BlockCutterRules(
+        batch_timeout_s=timeout_s,
+        max_message_count=count,
+        preferred_max_bytes=preferred_bytes,
+        write_s=WRITE_S,
+        write_s_per_byte=WRITE_S_PER_BYTE,
+        commit_s=(COMMIT_S,),
+    )
+
+
 def simulate_leader_kills(count: int, rng: np.random.Generator) -> NDArray:
     """Simulate *count* leader kills, restarting the orderer after each.
 
@@ -148,14 +158,7 @@ def first_block_times_s(campaign_s: float, leader_s: float, rng: np.random.Gener
     fresh_s = np.arange(leader_s, end_s, 2 / RATE)
     arrival_s = np.concatenate([kept_s, fresh_s]) + HANDLE_S
     order = np.argsort(arrival_s, kind="stable")
-    rules = BlockCutterRules(
-        batch_timeout_s=TIMEOUT_S,
-        max_message_count=500,
-        preferred_max_bytes=2 * MIB,
-        write_s=WRITE_S,
-        write_s_per_byte=WRITE_S_PER_BYTE,
-        commit_s=(COMMIT_S,),
-    )
+    rules = cutting_rules(TIMEOUT_S, 500, 2 * MIB)
     blocks, _ = cut_blocks(arrival_s[order], np.full(len(order), ENVELOPE_BYTES), rules, end_s + TIMEOUT_S)
     block = np.searchsorted(blocks.end, np.array([np.flatnonzero(order < len(kept_s))[0], 0]), side="right")
     kept_block_s, first_block_s = blocks.committed_s[block].tolist()
@@ -230,12 +233,12 @@ def _check_trial(row: KillTrial, rng: np.random.Generator) -> Iterator[Conforman
             continue
         late_ms = recorded_ms - value_s * 1000
         detail = f"{late_ms:.0f} ms later; allowed {allowed_ms[style]:.0f}"
-        yield ConformanceCheck(name=f"{name} {style}", agreed=abs(late_ms) <= allowed_ms[style], detail=detail)
+        yield ConformanceCheck(f"{name} {style}", abs(late_ms) <= allowed_ms[style], detail)
     pending = min(-row.last_block_before_gap_ms / 1000, TIMEOUT_S) * RATE
     lost, slack = row.acked_success_never_in_a_block, STALL_MS / 1000 * RATE
     agreed = pending - slack <= lost <= pending + SURVIVOR_STREAMS + slack
     detail = f"{lost:.0f} lost; {pending:.0f} were in the batch"
-    yield ConformanceCheck(name=f"{name} lost", agreed=agreed, detail=detail)
+    yield ConformanceCheck(f"{name} lost", agreed, detail)
 
 
 # ---- events ---------------------------------------------------------------------------------------------------------
@@ -260,13 +263,11 @@ def _check_responses(trials: Sequence[TrialLog]) -> Iterator[ConformanceCheck]:
         known = sent_ms > BROKEN_MS
         share = float(np.mean((status == predicted)[known]))
         name = f"{trial.scenario} {trial.trial}"
-        yield ConformanceCheck(
-            name=f"{name} answers", agreed=share >= MIN_MATCHING_SHARE, detail=f"{share:.3f} answered as the rule says"
-        )
+        yield ConformanceCheck(f"{name} answers", share >= MIN_MATCHING_SHARE, f"{share:.3f} answered as the rule says")
         waited_ms = answered_ms[known & (status == FORWARDED)] - LedgerPatience().forward_timeout_s * 1000
         late_ms = float(np.median(waited_ms)) if len(waited_ms) else 0.0
         detail = f"forwarded transactions are answered {late_ms:.0f} ms after the time-out"
-        yield ConformanceCheck(name=f"{name} time-out", agreed=-1.0 <= late_ms <= STALL_MS, detail=detail)
+        yield ConformanceCheck(f"{name} time-out", -1.0 <= late_ms <= STALL_MS, detail)
 
 
 def _leader_terms_seen_by(events: Sequence[OrdererEvent], orderer: int) -> LeaderTerms:
@@ -283,18 +284,10 @@ def _leader_terms_seen_by(events: Sequence[OrdererEvent], orderer: int) -> Leade
 
 
 FORMS = (
-    RecordingFormat(
-        lambda document: has_keys(
-            field_at(document, 0), "scenario", "t_first_campaign_ms", "acked_success_never_in_a_block"
-        ),
-        tuple[KillTrial, ...],
-        _check_trials,
+    RecordingFormat.table(
+        KillTrial, _check_trials, "scenario", "t_first_campaign_ms", "acked_success_never_in_a_block"
     ),
-    RecordingFormat(
-        lambda document: has_keys(field_at(document, 0), "scenario", "blocks_seen_at_one_survivor_time_txs", "events"),
-        tuple[TrialLog, ...],
-        _check_responses,
-    ),
+    RecordingFormat.table(TrialLog, _check_responses, "scenario", "blocks_seen_at_one_survivor_time_txs", "events"),
     RecordingFormat(
         lambda document: has_keys(first_value(document), "acked_success_never_in_a_block"),
         KillSummaries,

@@ -19,22 +19,18 @@ from gxsim.commands.studies.validate.conformance.base.record import (
     Positive,
     RecordingFamily,
     RecordingFormat,
-    has_keys,
 )
-from gxsim.commands.studies.validate.conformance.base.sampled import check_quantiles
+from gxsim.commands.studies.validate.conformance.base.sampled import check_quantiles, numeric_column
 from gxsim.commands.studies.validate.conformance.components import fabric_kills
 from gxsim.commands.studies.validate.conformance.components.fabric_kills import (
-    COMMIT_S,
     ENVELOPE_BYTES,
     HANDLE_S,
     LOOPBACK_S,
     MIB,
     NOISE_MS,
-    WRITE_S,
-    WRITE_S_PER_BYTE,
+    cutting_rules,
 )
 from gxsim.util.kernels.batching import BlockCutterRules, Blocks, cut_blocks
-from gxsim.util.nested_fields import field_at
 from gxsim.util.rng import Streams
 
 REPLICATIONS = 20  # simulated runs per load; recorded runs last 20 to 80 s
@@ -124,27 +120,12 @@ def _for_each_load[AnyRow: ChannelRow](
     return checks
 
 
-def _column(rows: Sequence[ChannelRow], name: str) -> NDArray:
-    return np.array([getattr(row, name) for row in rows], float)
-
-
 def cut_uniform_blocks(sent_s: NDArray, rules: BlockCutterRules, sizes_bytes: float) -> Blocks:
     """Cut equally large transactions that are sent at the times *sent_s* into blocks."""
     arrival_s = np.sort(sent_s) + HANDLE_S
     sizes = np.full(len(arrival_s), round(sizes_bytes))
     blocks, _ = cut_blocks(arrival_s, sizes, rules, float(arrival_s[-1]) + rules.batch_timeout_s)
     return blocks
-
-
-def _cutting_rules(timeout_s: float, count: int, preferred_bytes: int) -> BlockCutterRules:
-    return BlockCutterRules(
-        batch_timeout_s=timeout_s,
-        max_message_count=count,
-        preferred_max_bytes=preferred_bytes,
-        write_s=WRITE_S,
-        write_s_per_byte=WRITE_S_PER_BYTE,
-        commit_s=(COMMIT_S,),
-    )
 
 
 def _simulate_load(
@@ -167,6 +148,11 @@ def _simulate_load(
     return np.concatenate(sizes), np.concatenate(intervals_ms), np.concatenate(latencies_ms)
 
 
+def _check_close(name: str, value: float, expected: float, allowed: float) -> ConformanceCheck:
+    detail = f"{value:.4g}, recorded {expected:.4g} +- {allowed:.3g}"
+    return ConformanceCheck(name, abs(value - expected) <= allowed, detail)
+
+
 # ---- summaries ------------------------------------------------------------------------------------------------------
 
 
@@ -175,7 +161,7 @@ def _check_load(recorded: LoadSummary) -> Iterator[ConformanceCheck]:
     batching, name = recorded.batching, f"{recorded.channel} at {recorded.rate_tx_s:g}/s"
     amount, unit = batching.preferred_max_bytes.split()
     preferred = int(amount) * {"KB": 1024, "MB": MIB}[unit]
-    rules = _cutting_rules(batching.batch_timeout_ms / 1000, batching.max_message_count, preferred)
+    rules = cutting_rules(batching.batch_timeout_ms / 1000, batching.max_message_count, preferred)
     size_bytes = recorded.block_bytes.mean / recorded.block_tx.mean
     seconds = recorded.seconds
     sizes, intervals_ms, latencies_ms = _simulate_load(rules, recorded.sent / seconds, seconds, size_bytes, name)
@@ -192,11 +178,7 @@ def _check_load(recorded: LoadSummary) -> Iterator[ConformanceCheck]:
             expected, value = getattr(quantiles, f"p{level}"), float(np.quantile(values, level / 100))
             spread = 3 * float(values.std()) / math.sqrt(quantiles.n)  # rough error of a recorded quantile
             allowed = slack + max(0.1 * expected, spread)
-            yield ConformanceCheck(
-                name=f"{name} {metric} p{level}",
-                agreed=abs(value - expected) <= allowed,
-                detail=f"{value:.4g}, recorded {expected:.4g} +- {allowed:.3g}",
-            )
+            yield _check_close(f"{name} {metric} p{level}", value, expected, allowed)
 
 
 # ---- rows -----------------------------------------------------------------------------------------------------------
@@ -207,16 +189,16 @@ def _check_blocks(channel: str, rate: float, rows: Sequence[BlockRow]) -> Iterat
 
     A block that is not full must have been cut by a timer that started after the previous block.
     """
-    rules, name = _cutting_rules(*CHANNELS[channel]), f"{channel} at {rate:g}/s"
+    rules, name = cutting_rules(*CHANNELS[channel]), f"{channel} at {rate:g}/s"
     seen_ms, transactions, size_bytes = (
-        _column(rows, column) for column in ("block_seen_at_ms", "transactions", "bytes")
+        numeric_column(rows, column) for column in ("block_seen_at_ms", "transactions", "bytes")
     )
     gaps_ms = np.diff(seen_ms)
     each_bytes = float(size_bytes.sum() / transactions.sum())
     full = (transactions >= rules.max_message_count) | (size_bytes + 2 * each_bytes > rules.preferred_max_bytes)
     explained = float(np.mean(full[1:] | (gaps_ms >= rules.batch_timeout_s * 1000 - NOISE_MS)))
     detail = f"{explained:.3f} of the blocks are full, or a time-out after the one before"
-    yield ConformanceCheck(name=f"{name} reasons", agreed=explained >= MIN_EXPLAINED_SHARE, detail=detail)
+    yield ConformanceCheck(f"{name} reasons", explained >= MIN_EXPLAINED_SHARE, detail)
     seconds = float(seen_ms[-1] - seen_ms[0]) / 1000
     offered = float(transactions[1:].sum()) / seconds
     sizes, intervals_ms, _ = _simulate_load(rules, offered, seconds, each_bytes, f"{name} blocks")
@@ -226,7 +208,7 @@ def _check_blocks(channel: str, rate: float, rows: Sequence[BlockRow]) -> Iterat
     late_ms = float(np.median(gaps_ms) - np.median(intervals_ms))
     allowed_ms = _lateness_ms(rules, offered) + 3 * 1.25 * float(intervals_ms.std()) / math.sqrt(len(gaps_ms))
     detail = f"the median interval is {late_ms:.1f} ms longer; allowed {allowed_ms:.1f}"
-    yield ConformanceCheck(name=f"{name} intervals", agreed=abs(late_ms) <= allowed_ms, detail=detail)
+    yield ConformanceCheck(f"{name} intervals", abs(late_ms) <= allowed_ms, detail)
 
 
 def _lateness_ms(rules: BlockCutterRules, rate: float) -> float:
@@ -242,54 +224,34 @@ def _check_transactions(channel: str, rate: float, rows: Sequence[TransactionRow
 
     If the recording holds only a sample, compare its latencies with those of Poisson arrivals instead.
     """
-    rules, name = _cutting_rules(*CHANNELS[channel]), f"{channel} at {rate:g}/s"
-    sent_ms, latency_ms = _column(rows, "sent_at_ms"), _column(rows, "deliver_latency_leader_ms")
+    rules, name = cutting_rules(*CHANNELS[channel]), f"{channel} at {rate:g}/s"
+    sent_ms, latency_ms = numeric_column(rows, "sent_at_ms"), numeric_column(rows, "deliver_latency_leader_ms")
     if len(rows) >= SAMPLED_ROW_COUNT:
         seconds = float(sent_ms[-1] - sent_ms[0]) / 1000
         _, _, simulated_ms = _simulate_load(rules, rate, seconds, ENVELOPE_BYTES, f"{name} transactions")
         for level in (0.05, 0.5, 0.95):
             value, expected = float(np.quantile(simulated_ms, level)), float(np.quantile(latency_ms, level))
             allowed = _lateness_ms(rules, rate) + RATE_TOLERANCE * expected
-            detail = f"{value:.4g}, recorded {expected:.4g} +- {allowed:.3g}"
-            yield ConformanceCheck(
-                name=f"{name} p{100 * level:g}", agreed=abs(value - expected) <= allowed, detail=detail
-            )
+            yield _check_close(f"{name} p{100 * level:g}", value, expected, allowed)
         return
     recorded = np.array([row.block for row in rows])
     blocks = cut_uniform_blocks(sent_ms / 1000, rules, ENVELOPE_BYTES)
     sizes = blocks.end - blocks.first
     same = float(np.mean(np.diff(np.repeat(np.arange(len(sizes)), sizes)) == np.diff(recorded)))
-    yield ConformanceCheck(
-        name=f"{name} blocks", agreed=same >= MIN_EXPLAINED_SHARE, detail=f"{same:.3f} of neighbours as recorded"
-    )
+    yield ConformanceCheck(f"{name} blocks", same >= MIN_EXPLAINED_SHARE, f"{same:.3f} of neighbours as recorded")
     delivery_ms = (np.repeat(blocks.committed_s, sizes) + LOOPBACK_S) * 1000 - sent_ms
     near = float(np.mean(np.abs(delivery_ms - latency_ms) <= NOISE_MS))
     detail = f"{near:.3f} of the transactions within {NOISE_MS:.0f} ms of when they came"
-    yield ConformanceCheck(name=f"{name} delivery", agreed=near >= MIN_PUNCTUAL_SHARE, detail=detail)
+    yield ConformanceCheck(f"{name} delivery", near >= MIN_PUNCTUAL_SHARE, detail)
 
 
-# A tenth of the checks may fail, because no timer rule holds where the machine stalled for a second.
-FAMILY = RecordingFamily(
-    name="fabric_ordering",
-    bound=0.9,
-    forms=(
-        *fabric_kills.FORMS,
-        RecordingFormat(
-            lambda document: has_keys(field_at(document, 0), "batching", "block_tx"),
-            tuple[LoadSummary, ...],
-            _check_loads,
-        ),
-        RecordingFormat(
-            lambda document: has_keys(
-                field_at(document, 0), "channel", "rate_tx_s", "block_seen_at_ms", "transactions"
-            ),
-            tuple[BlockRow, ...],
-            _for_each_load(_check_blocks),
-        ),
-        RecordingFormat(
-            lambda document: has_keys(field_at(document, 0), "channel", "rate_tx_s", "sent_at_ms", "block"),
-            tuple[TransactionRow, ...],
-            _for_each_load(_check_transactions),
-        ),
-    ),
+_BLOCK_COLUMNS = ("channel", "rate_tx_s", "block_seen_at_ms", "transactions")
+_TRANSACTION_COLUMNS = ("channel", "rate_tx_s", "sent_at_ms", "block")
+_FORMS = (
+    *fabric_kills.FORMS,
+    RecordingFormat.table(LoadSummary, _check_loads, "batching", "block_tx"),
+    RecordingFormat.table(BlockRow, _for_each_load(_check_blocks), *_BLOCK_COLUMNS),
+    RecordingFormat.table(TransactionRow, _for_each_load(_check_transactions), *_TRANSACTION_COLUMNS),
 )
+# A tenth of the checks may fail, because no timer rule holds where the machine stalled for a second.
+FAMILY = RecordingFamily(name="fabric_ordering", bound=0.9, forms=_FORMS)

@@ -16,12 +16,7 @@ from msgspec import Struct
 
 from gxsim.commands.failures.availability.fault_tree.exact import solve
 from gxsim.commands.failures.availability.fault_tree.system import FailureEffect, FaultTree, Formula, RepairablePart
-from gxsim.commands.studies.validate.conformance.base.record import (
-    ConformanceCheck,
-    RecordingFamily,
-    RecordingFormat,
-    has_keys,
-)
+from gxsim.commands.studies.validate.conformance.base.record import ConformanceCheck, RecordingFamily, RecordingFormat
 from gxsim.errors import ScenarioError
 from gxsim.loader.files.files import read_text_file
 
@@ -140,13 +135,8 @@ def replay(tree: OpenPsaTree) -> Iterator[ConformanceCheck]:
     published = Decimal(tree.published[name])
     computed = solve(system)[name].unavailability
     agreed = Decimal(f"{computed:.{len(published.as_tuple().digits) - 1}e}") == published
-    yield ConformanceCheck(
-        name=name, agreed=agreed, detail=f"published {tree.published[name]}, computed {computed:.9g}"
-    )
+    yield ConformanceCheck(name, agreed, f"published {tree.published[name]}, computed {computed:.9g}")
 
 
-FAMILY = RecordingFamily(
-    name="fault trees",
-    bound=1.0,
-    forms=(RecordingFormat(lambda document: has_keys(document, "open_psa"), OpenPsaTree, replay),),
-)
+_FORM = RecordingFormat.mapping(OpenPsaTree, replay, "open_psa")
+FAMILY = RecordingFamily(name="fault trees", bound=1.0, forms=(_FORM,))

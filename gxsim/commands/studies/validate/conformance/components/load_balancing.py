@@ -13,12 +13,10 @@ from gxsim.commands.studies.validate.conformance.base.record import (
     Count,
     RecordingFamily,
     RecordingFormat,
-    has_keys,
 )
 from gxsim.commands.studies.validate.conformance.base.sampled import check_proportion
 from gxsim.util.kernels.balancing import pick_random
 from gxsim.util.kernels.upstream import Balancer, make_peers, new_balancer, set_peers, try_peers
-from gxsim.util.nested_fields import field_at
 from gxsim.util.rng import Streams
 
 TRIALS = 100_000  # many times a recording's 10,000, so that the recording's error dominates
@@ -95,12 +93,7 @@ def _check_keep_alive(groups: Sequence[ConnectionGroup]) -> Iterator[Conformance
 def _check_nginx(sequence: UpstreamSequence) -> ConformanceCheck:
     """Check that each request tried the same backends in the same order, for some offset of nginx's clock."""
     differing = min(_count_mismatches(sequence, phase / PHASES) for phase in range(PHASES))
-    requests = len(sequence.requests)
-    return ConformanceCheck(
-        name=sequence.id,
-        agreed=differing == 0,
-        detail=f"{differing} of {requests} requests differ" if differing else "",
-    )
+    return ConformanceCheck(sequence.id, differing == 0, f"{differing} of {len(sequence.requests)} requests differ")
 
 
 def _count_mismatches(sequence: UpstreamSequence, phase_s: float) -> int:
@@ -132,9 +125,5 @@ def _uniforms(name: str, count: int) -> NDArray:
 
 
 _PARTS = (("runs", "picks"), ("groups", "conns_per_backend"), ("sequences", "requests"))
-_FORM = RecordingFormat(
-    lambda document: any(has_keys(field_at(document, part, 0), field) for part, field in _PARTS),
-    BalancingRecording,
-    replay,
-)
-FAMILY = RecordingFamily(name="load_balancing", bound=1.0, forms=(_FORM,))
+_FORMS = tuple(RecordingFormat.mapping(BalancingRecording, replay, key, at=(part, 0)) for part, key in _PARTS)
+FAMILY = RecordingFamily(name="load_balancing", bound=1.0, forms=_FORMS)

@@ -17,12 +17,10 @@ from gxsim.commands.studies.validate.conformance.base.record import (
     Positive,
     RecordingFamily,
     RecordingFormat,
-    has_keys,
 )
 from gxsim.util.kernels.choices import RESUMED
 from gxsim.util.kernels.disruption import StationDisruption, fifo_disrupted
 from gxsim.util.kernels.service_times import service_times
-from gxsim.util.nested_fields import field_at
 from gxsim.util.rng import Streams
 
 SLEEP_MS = 20.0
@@ -66,11 +64,8 @@ def _check_mean_wait(row: PoolRun) -> ConformanceCheck:
     waits_ms = _mean_waits_ms(row)
     low, high = float(waits_ms.min()) / TOLERANCE_FACTOR - FLOOR_MS, float(waits_ms.max()) * TOLERANCE_FACTOR + FLOOR_MS
     recorded = row.wait_mean_ms
-    agreed = low <= recorded <= high
     name = f"{row.service} pool {row.pool} at {row.offered_tps}/s"
-    return ConformanceCheck(
-        name=name, agreed=agreed, detail="" if agreed else f"{recorded} ms is not in {low:.1f} to {high:.1f}"
-    )
+    return ConformanceCheck(name, low <= recorded <= high, f"{recorded} ms is not in {low:.1f} to {high:.1f}")
 
 
 def _mean_waits_ms(row: PoolRun) -> NDArray:
@@ -120,7 +115,5 @@ def _mean_in_service(row: PoolRun) -> float:
     return min(row.offered_tps * row.service_mean_ms / 1000, row.pool)
 
 
-_FORM = RecordingFormat(
-    lambda document: has_keys(field_at(document, 0), *PoolRun.__struct_fields__), tuple[PoolRun, ...], replay
-)
+_FORM = RecordingFormat.table(PoolRun, replay, *PoolRun.__struct_fields__)
 FAMILY = RecordingFamily(name="pools", bound=0.9, forms=(_FORM,))

@@ -7,7 +7,6 @@ from typing import Literal
 
 import numpy as np
 from msgspec import Struct
-from numpy.typing import NDArray
 
 from gxsim.commands.studies.validate.conformance.base.record import (
     ConformanceCheck,
@@ -101,7 +100,7 @@ def simulate_partition(
         since_ms = (moment.time_s - cut_s) * 1000
         if accepted.observe(moment):
             result.commits_ms.append(since_ms)
-        if _is_election_win(moment) and moment.after.id != leader and math.isnan(result.new_leader_ms):
+        if is_election_win(moment) and moment.after.id != leader and math.isnan(result.new_leader_ms):
             result.new_leader_ms = since_ms
         if moment.after.id == leader and moment.after.role is not VoterRole.LEADER and math.isnan(result.stepdown_ms):
             result.stepdown_ms = since_ms
@@ -110,7 +109,7 @@ def simulate_partition(
     for moment in _run_with_load(group, interval_s, heal_s + tick_s * after_heal_ticks):
         if accepted.observe(moment):
             result.commits_ms.append((moment.time_s - cut_s) * 1000)
-        if _is_election_win(moment):
+        if is_election_win(moment):
             result.elections_after_heal += 1
             result.last_election_ms = (moment.time_s - heal_s) * 1000
     return result
@@ -124,13 +123,13 @@ class _ClientCommits:
 
     def observe(self, moment: VoterChange) -> bool:
         """Process *moment*, and return True if a leader commits a client proposal in it."""
-        if _is_election_win(moment):
+        if is_election_win(moment):
             self.empty_entry_index[moment.after.id] = moment.after.log.last_index
         leads = moment.after.role is VoterRole.LEADER and moment.before.role is VoterRole.LEADER
         return leads and moment.after.commit > max(moment.before.commit, self.empty_entry_index.get(moment.after.id, 0))
 
 
-def _is_election_win(moment: VoterChange) -> bool:
+def is_election_win(moment: VoterChange) -> bool:
     return moment.after.role is VoterRole.LEADER and moment.before.role is not VoterRole.LEADER
 
 
@@ -168,22 +167,18 @@ def _run_with_load(group: RaftCluster, interval_s: float, until_s: float) -> Ite
     yield from group.advance(until_s)
 
 
-def longest_gap_ms(commits_ms: NDArray, start_ms: float, end_ms: float) -> float:
+def longest_gap_ms(commits_ms: list[float], start_ms: float, end_ms: float) -> float:
     """Return the longest time without a commit between *start_ms* and *end_ms*."""
-    inside = commits_ms[(commits_ms > start_ms) & (commits_ms <= end_ms)]
-    return float(np.diff(np.concatenate([[start_ms], inside, [end_ms]])).max())
+    inside = [commit_ms for commit_ms in commits_ms if start_ms < commit_ms <= end_ms]
+    return float(np.diff([start_ms, *inside, end_ms]).max())
 
 
 # The value of a trial for each recorded mean, given the times of the heal and of the end of the observation.
 MEANS: Mapping[str, Callable[[PartitionOutcome, float, float], float]] = {
     "time_to_new_leader_ms": lambda outcome, heal, end: outcome.new_leader_ms,
     "time_to_old_leader_stepdown_ms": lambda outcome, heal, end: outcome.stepdown_ms,
-    "longest_commit_gap_during_partition_ms": lambda outcome, heal, end: longest_gap_ms(
-        np.array(outcome.commits_ms), 0.0, heal
-    ),
-    "longest_commit_gap_after_heal_ms": lambda outcome, heal, end: longest_gap_ms(
-        np.array(outcome.commits_ms), heal, end
-    ),
+    "longest_commit_gap_during_partition_ms": lambda outcome, heal, end: longest_gap_ms(outcome.commits_ms, 0.0, heal),
+    "longest_commit_gap_after_heal_ms": lambda outcome, heal, end: longest_gap_ms(outcome.commits_ms, heal, end),
     "highest_term_growth_during_partition": lambda outcome, heal, end: outcome.terms_gained,
 }
 SHARES: Mapping[str, Callable[[PartitionOutcome], bool]] = {
@@ -214,32 +209,28 @@ class PartitionRecording(Struct):
     configurations: tuple[PartitionResults, ...]
 
 
-def replay(recording: PartitionRecording) -> list[ConformanceCheck]:
-    """Simulate every configuration ``TRIALS`` times, and check each recorded proportion and mean."""
-    return [check for recorded in recording.configurations for check in _check_configuration(recorded)]
-
-
-def _check_configuration(recorded: PartitionResults) -> Iterator[ConformanceCheck]:
-    """Simulate ``TRIALS`` network partitions with the *recorded* settings, and compare their statistics.
+def replay(recording: PartitionRecording) -> Iterator[ConformanceCheck]:
+    """Simulate ``TRIALS`` network partitions for each recorded configuration, and compare their statistics.
 
     Yield a check for each proportion in SHARES, and for each mean in MEANS that both sides have.
     """
-    config, ticks = recorded.config, recorded.observed_after_heal_ticks
-    rng = Streams(0).take(f"validate/{recorded.name}")
-    trials = [simulate_partition(config, recorded.partition_ticks, ticks, rng) for _ in range(TRIALS)]
-    heal_ms = config.tick_ms * recorded.partition_ticks
-    end_ms = heal_ms + config.tick_ms * ticks
-    for name, holds in SHARES.items():
-        share: Proportion = getattr(recorded, name)
-        yield check_proportion(
-            f"{recorded.name} {name}", np.array([holds(outcome) for outcome in trials]), share.p, config.trials
-        )
-    for name, value in MEANS.items():
-        values = np.array([value(outcome, heal_ms, end_ms) for outcome in trials])
-        values, summary = values[~np.isnan(values)], getattr(recorded, name)
-        if summary and len(values):
-            slack = FLOOR_MS if name.endswith("_ms") else 0.0
-            yield check_mean(f"{recorded.name} {name}", values, summary, slack=slack)
+    for recorded in recording.configurations:
+        config, ticks = recorded.config, recorded.observed_after_heal_ticks
+        rng = Streams(0).take(f"validate/{recorded.name}")
+        trials = [simulate_partition(config, recorded.partition_ticks, ticks, rng) for _ in range(TRIALS)]
+        heal_ms = config.tick_ms * recorded.partition_ticks
+        end_ms = heal_ms + config.tick_ms * ticks
+        for name, holds in SHARES.items():
+            share: Proportion = getattr(recorded, name)
+            yield check_proportion(
+                f"{recorded.name} {name}", np.array([holds(outcome) for outcome in trials]), share.p, config.trials
+            )
+        for name, value in MEANS.items():
+            values = np.array([value(outcome, heal_ms, end_ms) for outcome in trials])
+            values, summary = values[~np.isnan(values)], getattr(recorded, name)
+            if summary and len(values):
+                slack = FLOOR_MS if name.endswith("_ms") else 0.0
+                yield check_mean(f"{recorded.name} {name}", values, summary, slack=slack)
 
 
 _FORM = RecordingFormat(

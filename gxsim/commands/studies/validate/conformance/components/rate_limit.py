@@ -1,19 +1,13 @@
 """Replay recordings of nginx's ``limit_req``, and compare every decision using the clock that nginx itself read."""
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import Literal
 
 import numpy as np
 from msgspec import Struct
 
-from gxsim.commands.studies.validate.conformance.base.record import (
-    ConformanceCheck,
-    RecordingFamily,
-    RecordingFormat,
-    has_keys,
-)
+from gxsim.commands.studies.validate.conformance.base.record import ConformanceCheck, RecordingFamily, RecordingFormat
 from gxsim.util.kernels.ratelimit import LimitZone, RateLimit, limit_requests
-from gxsim.util.nested_fields import field_at
 
 LIMITS = {
     "none": RateLimit(rate_milli=10_000),
@@ -35,25 +29,19 @@ class LimitedRequest(Struct):
     delay_ms: int
 
 
-def replay(rows: Sequence[LimitedRequest]) -> list[ConformanceCheck]:
+def replay(rows: Sequence[LimitedRequest]) -> Iterator[ConformanceCheck]:
     """Replay *rows* through the ``limit_req`` model, and check each verdict, excess over the rate, and delay."""
     limit = LIMITS[rows[0].config]
     addresses = {ip: number for number, ip in enumerate(dict.fromkeys(row.ip for row in rows))}
     keys = np.array([addresses[row.ip] for row in rows])
     clock_ms = np.array([row.ngx_clock_ms for row in rows])
     decided = limit_requests(limit, clock_ms, keys, LimitZone.empty(len(addresses)))
-    checks = []
     for number, row in enumerate(rows):
         recorded = (row.limit_req_status != "REJECTED", row.excess_milli, row.delay_ms)
         actual = (bool(decided.accepted[number]), int(decided.excess[number]), int(decided.delay_ms[number]))
-        detail = "" if actual == recorded else f"(accepted, excess, delay) {actual}, recorded {recorded}"
-        checks.append(ConformanceCheck(name=f"{row.seq} request {number}", agreed=not detail, detail=detail))
-    return checks
+        detail = f"(accepted, excess, delay) {actual}, recorded {recorded}"
+        yield ConformanceCheck(f"{row.seq} request {number}", actual == recorded, detail)
 
 
-_FORM = RecordingFormat(
-    lambda document: has_keys(field_at(document, 0), *LimitedRequest.__struct_fields__),
-    tuple[LimitedRequest, ...],
-    replay,
-)
+_FORM = RecordingFormat.table(LimitedRequest, replay, *LimitedRequest.__struct_fields__)
 FAMILY = RecordingFamily(name="rate_limit", bound=1.0, forms=(_FORM,))

@@ -1,7 +1,7 @@
 """Replay a recorded sequence of creates and deletes in one namespace with ResourceQuotas and LimitRanges."""
 
 import re
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from typing import Any, Literal
 
 from msgspec import Struct
@@ -10,6 +10,8 @@ from gxsim.commands.studies.validate.conformance.base.record import (
     ConformanceCheck,
     DecodableObject,
     RawObject,
+    RecordingFamily,
+    RecordingFormat,
     has_keys,
 )
 from gxsim.kube.apiserver.admission import AdmissionResult, admit
@@ -18,7 +20,7 @@ from gxsim.kube.apiserver.kinds import KINDS, lookup_kind
 from gxsim.kube.apiserver.pod_requests import Quantities, qos_class, read_resources
 from gxsim.kube.apiserver.quota import add_usage, parse_quota, subtract_usage, usage_by_quota
 from gxsim.loader.files.typed_values import convert_typed
-from gxsim.util.nested_fields import field_at
+from gxsim.util.nested_fields import field_at, list_at
 from gxsim.util.units import Quantity
 
 Object = dict[str, Any]
@@ -82,22 +84,14 @@ class AdmissionSequence(Struct):
     initialUsed: dict[str, QuotaUsage] | None = None
 
 
-def is_sequence(document: Any, *, limit_range: bool) -> bool:
-    """Return True if *document* is a recorded sequence that has a LimitRange exactly when *limit_range* is True."""
-    setup = field_at(document, "setup")
-    has_limit_range = isinstance(setup, list) and any(field_at(obj, "kind") == "LimitRange" for obj in setup)
-    return has_keys(document, "setup", "steps", "namespace") and has_limit_range == limit_range
-
-
-def replay_sequence(sequence: AdmissionSequence) -> list[ConformanceCheck]:
-    """Return one check per step: its verdict and message, the admitted object, and the quota usage afterwards."""
+def _replay(sequence: AdmissionSequence) -> Iterator[ConformanceCheck]:
+    """Yield one check per step: its verdict and message, the admitted object, and the quota usage afterwards."""
     namespace = sequence.namespace
     setup = [_in_namespace(obj, namespace) for obj in (*_CLUSTER_OBJECTS, *sequence.setup)]
     quotas = [parse_quota(obj) for obj in setup if obj["kind"] == "ResourceQuota"]
     context = build_admission_context(setup)
     used: dict[str, Quantities] = {**(sequence.initialUsed or {})}
     stored: dict[tuple[str, str], Object] = {}
-    checks: list[ConformanceCheck] = []
     for position, step in enumerate(sequence.steps):
         if step.object is not None:
             admission = admit(_in_namespace(step.object, namespace), context, quotas=quotas, used=used)
@@ -111,8 +105,9 @@ def replay_sequence(sequence: AdmissionSequence) -> list[ConformanceCheck]:
             used = subtract_usage(used, usage_by_quota(quotas, gone)) if gone else used
             actual, expected = {"exists": gone is not None}, {"exists": step.httpStatus == 200}
         actual["used"], expected["used"] = _plain_usage(used), _plain_usage(step.used)
-        checks.append(_check(f"{sequence.id or namespace} step {position}", actual, expected))
-    return checks
+        differing = [key for key in expected if actual.get(key) != expected[key]]
+        detail = "; ".join(f"{key}: got {actual.get(key)}, recorded {expected[key]}" for key in differing)
+        yield ConformanceCheck(f"{sequence.id or namespace} step {position}", not differing, detail)
 
 
 def _outcome(admission: AdmissionResult, step: AdmissionStep) -> tuple[Object, Object]:
@@ -124,13 +119,6 @@ def _outcome(admission: AdmissionResult, step: AdmissionStep) -> tuple[Object, O
     if rejection is None and step.admitted is not None:
         actual["admitted"], expected["admitted"] = _recorded_fields(admission.stored), step.admitted
     return actual, expected
-
-
-def _check(name: str, actual: Object, expected: Object) -> ConformanceCheck:
-    """Compare the keys that *expected* has with *actual*."""
-    differing = [key for key in expected if actual.get(key) != expected[key]]
-    detail = "; ".join(f"{key}: got {actual.get(key)}, recorded {expected[key]}" for key in differing)
-    return ConformanceCheck(name=name, agreed=not differing, detail=detail)
 
 
 def _in_namespace(obj: Object, namespace: str) -> Object:
@@ -168,3 +156,15 @@ def _recorded_fields(obj: Object) -> Object:
     if obj["metadata"].get("annotations"):
         fields["annotations"] = obj["metadata"]["annotations"]
     return fields
+
+
+def _declare_family(name: str, *, with_limit_range: bool) -> RecordingFamily:
+    def recognises(document: Any) -> bool:
+        has_limit_range = any(field_at(obj, "kind") == "LimitRange" for obj in list_at(document, "setup"))
+        return has_keys(document, "setup", "steps", "namespace") and has_limit_range == with_limit_range
+
+    return RecordingFamily(name=name, bound=1.0, forms=(RecordingFormat(recognises, AdmissionSequence, _replay),))
+
+
+QUOTA_FAMILY = _declare_family("quota", with_limit_range=False)
+LIMIT_RANGE_FAMILY = _declare_family("limit_range", with_limit_range=True)

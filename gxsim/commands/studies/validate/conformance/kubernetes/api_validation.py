@@ -12,7 +12,6 @@ from gxsim.commands.studies.validate.conformance.base.record import (
     RawObject,
     RecordingFamily,
     RecordingFormat,
-    has_keys,
 )
 from gxsim.kube.apiserver import merge_patch
 from gxsim.kube.apiserver.admission import StatusError, admit, invalid_error
@@ -22,7 +21,6 @@ from gxsim.kube.apiserver.defaulting import default_and_mutate, default_fields
 from gxsim.kube.apiserver.kinds import KINDS, lookup_kind
 from gxsim.kube.apiserver.validate import validate_object
 from gxsim.kube.apiserver.validation.updates import update_violations
-from gxsim.util.nested_fields import field_at
 
 Object = dict[str, Any]
 
@@ -68,11 +66,10 @@ def _replay(recording: ValidationRecording) -> Iterator[ConformanceCheck]:
     for case in recording.cases:
         rejection = _simulate_create(case) if case.base is None else _simulate_patch(case.base, case.patch)
         actual, expected = _verdict(rejection), _recorded_verdict(case)
-        detail = "" if actual == expected else f"got {actual}, recorded {expected}"
-        yield ConformanceCheck(name=case.id, agreed=actual == expected, detail=detail)
+        yield ConformanceCheck(case.id, actual == expected, f"got {actual}, recorded {expected}")
         words, recorded_words = _message_errors(rejection.message if rejection else ""), _message_errors(case.message)
-        detail = "" if words == recorded_words else f"got {sorted(words)}, recorded {sorted(recorded_words)}"
-        yield ConformanceCheck(name=f"{case.id}: message", agreed=words == recorded_words, detail=detail)
+        detail = f"got {sorted(words)}, recorded {sorted(recorded_words)}"
+        yield ConformanceCheck(f"{case.id}: message", words == recorded_words, detail)
 
 
 def _simulate_create(case: ValidationCase) -> StatusError | None:
@@ -86,7 +83,7 @@ def _simulate_create(case: ValidationCase) -> StatusError | None:
         if decode_errors:
             return StatusError(status=400, message=decode_errors[0].message, violations=tuple(decode_errors))
     else:
-        sent = json.loads(_SHORTENED.sub(_expand_shortened, json.dumps(case.object)))
+        sent = json.loads(_SHORTENED.sub(lambda match: match[2] * int(match[1]), json.dumps(case.object)))
     problem = _request_problem(sent)
     if problem:
         return StatusError(status=400, message=problem)
@@ -130,10 +127,6 @@ def _in_namespace(sent: Object) -> Object:
     return sent | {"metadata": (sent.get("metadata") or {}) | {"namespace": _NAMESPACE}}
 
 
-def _expand_shortened(match: re.Match[str]) -> str:
-    return match[2] * int(match[1])
-
-
 def _verdict(rejection: StatusError | None) -> Any:
     """Reduce *rejection* to "accepted", its status code, or 422 with the sorted (field, reason) pairs."""
     if rejection is None:
@@ -159,9 +152,5 @@ def _message_errors(message: str) -> frozenset[str]:
     return frozenset([subject, *(_DUMP.sub(r"\1", part) for part in parts)])
 
 
-_FORM = RecordingFormat(
-    lambda document: has_keys(field_at(document, "cases", 0), "op", "allowed", "httpStatus"),
-    ValidationRecording,
-    _replay,
-)
+_FORM = RecordingFormat.mapping(ValidationRecording, _replay, "op", "allowed", "httpStatus", at=("cases", 0))
 FAMILY = RecordingFamily(name="api_validation", bound=0.9, forms=(_FORM,))

@@ -6,7 +6,7 @@ A case is a folder with ``manifests/`` and ``expected.txt``. Each line of that f
 import re
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -39,34 +39,24 @@ _OUTSIDE = re.compile(r"([\d.]+-[\d.]+)(\[External\])?")
 PortsByPair = dict[tuple[str, str], PortSet]
 
 
-@dataclass(frozen=True, slots=True)
-class ConnectivityCase:
-    """The *folder* of one case."""
-
-    folder: Path
-
-
 def is_case(folder: Path) -> bool:
     """Return True if *folder* has manifests and a list of expected connections."""
     return (folder / EXPECTED).is_file() and (folder / MANIFESTS).is_dir()
 
 
-def _replay(case: ConnectivityCase) -> Iterator[ConformanceCheck]:
+def _replay(folder: Path) -> Iterator[ConformanceCheck]:
     """Yield a check for each pair of workloads, and for each workload's connections to and from outside."""
-    documents = list(
-        {
-            document.identity: document for document in read_documents([case.folder / MANIFESTS]) if document.identity
-        }.values()
-    )
+    by_identity = {document.identity: document for document in read_documents([folder / MANIFESTS])}
+    documents = [document for identity, document in by_identity.items() if identity]
     cluster = _load_unvalidated(documents)
     policies, ends = get_network_policies(cluster), _ends_by_workload(cluster, documents)
     allowed = _allowed_connections(policies, ends) | _ingress_connections(cluster, documents, ends)
-    simulated, expected = _format_by_pair(allowed), _format_by_pair(_read_expected(case.folder / EXPECTED))
+    simulated, expected = _format_by_pair(allowed), _format_by_pair(_read_expected(folder / EXPECTED))
     names = [*ends, "outside"]
     for pair in sorted({*simulated, *expected, *((a, b) for a in names for b in names if a != b)}):
         simulated_ports, expected_ports = simulated.get(pair, "none"), expected.get(pair, "none")
-        detail = "" if simulated_ports == expected_ports else f"{simulated_ports}, listed {expected_ports}"
-        yield ConformanceCheck(name=" to ".join(pair), agreed=not detail, detail=detail)
+        detail = f"{simulated_ports}, listed {expected_ports}"
+        yield ConformanceCheck(" to ".join(pair), simulated_ports == expected_ports, detail)
 
 
 def _load_unvalidated(documents: Sequence[Document]) -> Cluster:
@@ -120,10 +110,8 @@ def _ingress_connections(
     cluster: Cluster, documents: Sequence[Document], ends: dict[str, list[NetworkPeer]]
 ) -> PortsByPair:
     """Return the ports named by Ingresses and Routes that a controller in an unknown namespace can reach."""
-    services, result = (
-        {service.key: service for service in cluster.services},
-        defaultdict[tuple[str, str], PortSet](PortSet),
-    )
+    services = {service.key: service for service in cluster.services}
+    result = defaultdict[tuple[str, str], PortSet](PortSet)
     for key, called in _routed_services(documents):
         if (service := services.get(key)) is None or service.selector is None:
             continue
@@ -197,8 +185,5 @@ def _format_by_pair(connections: PortsByPair) -> dict[tuple[str, str], str]:
     return texts
 
 
-FAMILY = RecordingFamily(
-    name="connectivity",
-    bound=1.0,
-    forms=(RecordingFormat(lambda case: isinstance(case, ConnectivityCase), Any, _replay),),
-)
+_FORM = RecordingFormat(lambda document: isinstance(document, Path), Any, _replay)
+FAMILY = RecordingFamily(name="connectivity", bound=1.0, forms=(_FORM,))

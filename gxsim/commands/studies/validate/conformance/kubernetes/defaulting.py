@@ -12,7 +12,6 @@ from gxsim.commands.studies.validate.conformance.base.record import (
     RawObject,
     RecordingFamily,
     RecordingFormat,
-    has_keys,
 )
 from gxsim.kube.apiserver.admission import admit
 from gxsim.kube.apiserver.admission_context import AdmissionContext, build_admission_context
@@ -83,21 +82,14 @@ def _replay(recording: DefaultingRecording) -> Iterator[ConformanceCheck]:
         if case.returned is None:
             rejection = admit(sent, context).refusal
             message = rejection.message if rejection else "accepted"
-            yield _check(case.id, [message] if message != case.message else [])
+            yield ConformanceCheck(case.id, message == case.message, message)
             continue
-        yield _check(
-            case.id, list(_differences(default_and_mutate(sent, context), _without_token(case.returned), sent, ""))
-        )
+        defaulted = default_and_mutate(sent, context)
+        differences = list(_differences(defaulted, _without_token(case.returned), sent, ""))
+        yield ConformanceCheck(case.id, not differences, "; ".join(differences))
         if case.returned["kind"] == "Pod":
-            actual, expected = (
-                qos_class(default_and_mutate(sent, context)["spec"]),
-                field_at(case.returned, "status", "qosClass"),
-            )
-            yield _check(f"{case.id}: qosClass", [f"{actual} for {expected}"] if actual != expected else [])
-
-
-def _check(name: str, differences: list[str]) -> ConformanceCheck:
-    return ConformanceCheck(name=name, agreed=not differences, detail="; ".join(differences))
+            actual, expected = qos_class(defaulted["spec"]), field_at(case.returned, "status", "qosClass")
+            yield ConformanceCheck(f"{case.id}: qosClass", actual == expected, f"{actual} for {expected}")
 
 
 def _context(objects: Sequence[Object], condition: str) -> AdmissionContext:
@@ -161,5 +153,5 @@ def _differences(actual: Any, returned: Any, sent: Any, path: str) -> Iterator[s
         yield f"{path}: got {actual!r}, recorded {returned!r}"
 
 
-_FORM = RecordingFormat(lambda document: has_keys(document, "clusterObjects", "cases"), DefaultingRecording, _replay)
+_FORM = RecordingFormat.mapping(DefaultingRecording, _replay, "clusterObjects", "cases")
 FAMILY = RecordingFamily(name="defaulting", bound=1.0, forms=(_FORM,))

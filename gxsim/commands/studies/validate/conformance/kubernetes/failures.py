@@ -7,40 +7,37 @@ candidates. A second family also fits the phases of kubelets, lost watches and r
 
 import math
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
+from itertools import zip_longest
 from operator import attrgetter
 from typing import Any
 
 import numpy as np
 
-from gxsim.commands.studies.validate.conformance.base.record import (
-    ConformanceCheck,
-    RecordingFamily,
-    RecordingFormat,
-    has_keys,
+from gxsim.commands.studies.validate.conformance.base.record import ConformanceCheck, RecordingFamily, RecordingFormat
+from gxsim.commands.studies.validate.conformance.kubernetes.failures_cluster import (
+    FailureRecording,
+    Object,
+    RecordedPod,
 )
-from gxsim.commands.studies.validate.conformance.kubernetes.failures_actions import timed_actions, unsupported_actions
-from gxsim.commands.studies.validate.conformance.kubernetes.failures_cluster import FailureRecording
-from gxsim.commands.studies.validate.conformance.kubernetes.failures_fields import RecordedPod
-from gxsim.commands.studies.validate.conformance.kubernetes.failures_jobs import recorded_jobs, simulated_jobs
 from gxsim.commands.studies.validate.conformance.kubernetes.failures_milestones import (
     Milestones,
     PodMilestones,
+    recorded_jobs,
     recorded_nodes,
     recorded_pods,
+    simulated_jobs,
     simulated_nodes,
     simulated_pods,
 )
 from gxsim.commands.studies.validate.conformance.kubernetes.failures_replay import (
-    START_S,
     FailureReplay,
     FittedPhases,
-    ReplayResult,
+    timed_actions,
+    unsupported_actions,
 )
 from gxsim.kube.controllers.workloads.job_queue import BATCH_PERIOD_S
-
-Object = dict[str, Any]
 
 TAINTED = "taintAdded unreachable:NoExecute"
 UNKNOWN = "Ready=Unknown"
@@ -56,8 +53,6 @@ ORDERING_MILESTONES = ("deletion", "bound")  # milestones that order the pods of
 
 MATCH_KEYS = (attrgetter("revision", "node"), attrgetter("revision"), attrgetter("group"))
 
-MilestoneComparison = tuple[str, str, bool, str]  # object, milestone, whether it agrees, what differed
-
 
 def replay(document: Object) -> list[ConformanceCheck]:
     """Simulate the recorded cluster under the recorded actions, and compare the milestones.
@@ -66,25 +61,21 @@ def replay(document: Object) -> list[ConformanceCheck]:
     simultaneous events.
     """
     recording = FailureRecording(document)
-    return _checks(recording, fit_strictly(recording)[1])
+    return [*_check_actions(recording), *fit_strictly(recording)[1]]
 
 
 def replay_fitted(document: Object) -> list[ConformanceCheck]:
     """Replay *document* like ``replay``, but also fit the timing of kubelets, watch retries and controller starts."""
     recording = FailureRecording(document)
-    return _checks(recording, fit_all_phases(recording))
+    return [*_check_actions(recording), *fit_all_phases(recording)]
 
 
-def _checks(recording: FailureRecording, comparisons: list[MilestoneComparison]) -> list[ConformanceCheck]:
-    """Convert *comparisons* to checks, and add a failed check for each action that gxsim cannot replay."""
-    unknown = [("action", what, False, "unsupported action") for what in unsupported_actions(recording)]
-    return [
-        ConformanceCheck(name=f"{recording.letter}/{recording.name}: {name} {what}", agreed=good, detail=detail)
-        for name, what, good, detail in (*unknown, *comparisons)
-    ]
+def _check_actions(recording: FailureRecording) -> Iterator[ConformanceCheck]:
+    for what in unsupported_actions(recording):
+        yield ConformanceCheck(f"{recording.name}: action {what}", False, "unsupported action")
 
 
-def fit_strictly(recording: FailureRecording) -> tuple[FittedPhases, list[MilestoneComparison]]:
+def fit_strictly(recording: FailureRecording) -> tuple[FittedPhases, list[ConformanceCheck]]:
     """Find the timer offsets and race outcomes with which the simulation best matches *recording*.
 
     Only the node monitor, pod GC and the order of simultaneous events are fitted, as the ``failures`` family requires.
@@ -97,7 +88,7 @@ def fit_strictly(recording: FailureRecording) -> tuple[FittedPhases, list[Milest
     )
 
 
-def fit_all_phases(recording: FailureRecording) -> list[MilestoneComparison]:
+def fit_all_phases(recording: FailureRecording) -> list[ConformanceCheck]:
     """Extend ``fit_strictly`` to the timing of kubelets, watch retries and controller starts.
 
     Return the comparisons of the extended fit, or those of the strict fit if that is no worse.
@@ -112,7 +103,7 @@ def fit_all_phases(recording: FailureRecording) -> list[MilestoneComparison]:
 
 def _fit_greedily(
     recording: FailureRecording, phases: FittedPhases, candidates: list[list[dict[str, Any]]]
-) -> tuple[FittedPhases, list[MilestoneComparison]]:
+) -> tuple[FittedPhases, list[ConformanceCheck]]:
     """Improve *phases* by simulating alternative values, and return the best fit and its comparisons.
 
     Each list in *candidates* holds alternative updates of the fields of *phases*. From each list in turn, the update
@@ -204,11 +195,8 @@ def _watch_phases(recording: FailureRecording) -> list[dict[str, Any]]:
 
 def _start_phases(recording: FailureRecording) -> list[dict[str, Any]]:
     """Return the delays to try between a controller restart and its first pass."""
-    if not _stopped_components(recording) & {
-        "kube-controller-manager",
-        "kube-apiserver",
-        "etcd",
-    } or not _observed_pass_times(recording):
+    has_restart = _stopped_components(recording) & {"kube-controller-manager", "kube-apiserver", "etcd"}
+    if not has_restart or not _observed_pass_times(recording):
         return []
     starts_s = np.arange(0.1, recording.control_plane.node_monitor_period_s, 0.5)
     return [{"component_start_s": float(start_s)} for start_s in starts_s]
@@ -257,44 +245,22 @@ def _node_order(nodes: Mapping[str, Milestones]) -> tuple[str, ...]:
     return tuple(sorted(tainted, key=lambda node: tainted[node]))
 
 
-def _simulate_and_compare(recording: FailureRecording, phases: FittedPhases) -> Iterator[MilestoneComparison]:
+def _simulate_and_compare(recording: FailureRecording, phases: FittedPhases) -> Iterator[ConformanceCheck]:
     """Simulate *recording* with *phases*, and yield a comparison for each milestone of its nodes, Jobs and pods."""
-    replayed = FailureReplay(recording, phases).run()
-    yield from _compare_nodes(recording, replayed)
-    yield from _compare_jobs(recording, replayed)
-    for recorded, simulated in match_pods(recorded_pods(recording.run.summary), simulated_pods(replayed)):
-        run = recorded or simulated
-        assert run is not None
-        milestones = simulated.milestones if simulated else {}
-        yield from _compare_milestones(
-            run.name, recorded.milestones if recorded else {}, milestones, recording.horizon_s
-        )
+    replayed, summary = FailureReplay(recording, phases).run(), recording.run.summary
+    for prefix, recorded, simulated in (
+        ("", recorded_nodes(summary), simulated_nodes(replayed)),
+        ("Job ", recorded_jobs(summary), simulated_jobs(replayed)),
+    ):
+        for name in sorted({*recorded, *simulated}):
+            yield from _compare_milestones(recording, prefix + name, recorded.get(name, {}), simulated.get(name, {}))
+    for pair in match_pods(recorded_pods(summary), simulated_pods(replayed)):
+        name = next(pod.name for pod in pair if pod)
+        yield from _compare_milestones(recording, name, *(pod.milestones if pod else {} for pod in pair))
 
 
-def _compare_nodes(recording: FailureRecording, replayed: ReplayResult) -> Iterator[MilestoneComparison]:
-    recorded, simulated = recorded_nodes(recording.run.summary), simulated_nodes(replayed)
-    for node in sorted({*recorded, *simulated}):
-        yield from _compare_milestones(node, recorded.get(node, {}), simulated.get(node, {}), recording.horizon_s)
-
-
-def _compare_jobs(recording: FailureRecording, replayed: ReplayResult) -> Iterator[MilestoneComparison]:
-    recorded = recorded_jobs(recording.run.summary)
-    simulated = simulated_jobs(replayed.state, replayed.timeline.events, START_S)
-    for job in sorted({*recorded, *simulated}):
-        yield from _compare_milestones(f"Job {job}", recorded.get(job, {}), simulated.get(job, {}), recording.horizon_s)
-
-
-def _count_disagreements(comparisons: list[MilestoneComparison]) -> int:
-    return sum(not good for _, _, good, _ in comparisons)
-
-
-def _form(replay_document: Callable[[Object], list[ConformanceCheck]]) -> RecordingFormat:
-    names = ("effectiveDefaults", "initialState", "summary", "events")
-    return RecordingFormat(lambda document: has_keys(document, *names), dict[str, Any], replay_document)
-
-
-FITTED = RecordingFamily(name="failures, every phase fitted", bound=0.95, forms=(_form(replay_fitted),))
-FAMILY = RecordingFamily(name="failures", bound=0.95, forms=(_form(replay),), alternative=FITTED)
+def _count_disagreements(comparisons: list[ConformanceCheck]) -> int:
+    return sum(not check.agreed for check in comparisons)
 
 
 def _is_within_tolerance(simulated_s: float, recorded_s: float) -> bool:
@@ -303,28 +269,25 @@ def _is_within_tolerance(simulated_s: float, recorded_s: float) -> bool:
 
 
 def _compare_milestones(
-    name: str, recorded: Milestones, simulated: Milestones, horizon_s: float
-) -> Iterator[MilestoneComparison]:
-    """Compare the n-th occurrence of each milestone on both sides, up to *horizon_s*.
+    recording: FailureRecording, subject: str, recorded: Milestones, simulated: Milestones
+) -> Iterator[ConformanceCheck]:
+    """Compare the n-th occurrence of each milestone on both sides, up to the horizon.
 
     A milestone that only one side has disagrees, unless it is close to the horizon.
     """
+    horizon_s = recording.horizon_s
     for milestone in sorted({*recorded, *simulated}):
+        name = f"{recording.name}: {subject} {milestone}"
         recorded_times = [time_s for time_s in recorded.get(milestone, ()) if time_s < horizon_s]
         simulated_times = [time_s for time_s in simulated.get(milestone, ()) if time_s < horizon_s]
-        for i in range(max(len(recorded_times), len(simulated_times))):
-            recorded_s = recorded_times[i] if i < len(recorded_times) else None
-            simulated_s = simulated_times[i] if i < len(simulated_times) else None
+        for recorded_s, simulated_s in zip_longest(recorded_times, simulated_times):
             if recorded_s is None or simulated_s is None:
-                only_s = recorded_s if simulated_s is None else simulated_s
-                assert only_s is not None
-                if _is_within_tolerance(only_s, horizon_s):
-                    continue  # the other side may have it just after the horizon
-                side = "recorded" if simulated_s is None else "gxsim"
-                yield name, milestone, False, f"only {side} has it, at {only_s:.2f} s"
+                side, only_s = ("recorded", recorded_s) if simulated_s is None else ("gxsim", simulated_s)
+                if not _is_within_tolerance(only_s, horizon_s):  # the other side may have it just after the horizon
+                    yield ConformanceCheck(name, False, f"only {side} has it, at {only_s:.2f} s")
             else:
-                good = _is_within_tolerance(simulated_s, recorded_s)
-                yield name, milestone, good, "" if good else f"at {simulated_s:.2f} s, recorded {recorded_s:.2f} s"
+                detail = f"at {simulated_s:.2f} s, recorded {recorded_s:.2f} s"
+                yield ConformanceCheck(name, _is_within_tolerance(simulated_s, recorded_s), detail)
 
 
 def match_pods(
@@ -365,3 +328,10 @@ def _sort_pods(runs: Sequence[PodMilestones]) -> list[PodMilestones]:
             *(min(run.milestones.get(what, ()), default=math.inf) for what in ORDERING_MILESTONES),
         )
     return [runs[i] for i in sorted(keys, key=lambda i: keys[i])]
+
+
+_KEYS = ("effectiveDefaults", "initialState", "summary", "events")
+_STRICT_FORM = RecordingFormat.mapping(Object, replay, *_KEYS)
+_FITTED_FORM = RecordingFormat.mapping(Object, replay_fitted, *_KEYS)
+FITTED = RecordingFamily(name="failures, every phase fitted", bound=0.95, forms=(_FITTED_FORM,))
+FAMILY = RecordingFamily(name="failures", bound=0.95, forms=(_STRICT_FORM,), alternative=FITTED)

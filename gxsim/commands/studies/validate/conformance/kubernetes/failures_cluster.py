@@ -1,20 +1,21 @@
-"""Rebuild the cluster and the component settings of a recorded run, as they were when the fault began."""
+"""Read a recorded run, and rebuild its cluster and component settings as they were when the fault began."""
 
 import math
 import re
 from collections.abc import Mapping, Sequence
-from typing import Any
+from datetime import datetime
+from typing import Annotated, Any
 
+from msgspec import Meta, Struct, field
 from msgspec.structs import asdict
 
-from gxsim.commands.studies.validate.conformance.kubernetes.failures_fields import (
-    InitialPod,
-    RecordedEvent,
-    RecordedPod,
-    RecordedRun,
-)
+from gxsim.commands.studies.validate.conformance.base.record import NotNegative, Positive, Share, StoredObject
+from gxsim.errors import ScenarioError
 from gxsim.kube.apiserver.admission_context import AdmissionContext
 from gxsim.kube.apiserver.defaulting import default_and_mutate
+from gxsim.kube.controllers.workloads.cron_job import build_job
+from gxsim.kube.state import NO_OWNER, ClusterState, owner_name
+from gxsim.kube.state.workloads import Jobs, JobStatus
 from gxsim.loader.apply.admission import with_admitted_template
 from gxsim.loader.files.typed_values import convert_typed
 from gxsim.loader.objects import objects as load
@@ -24,11 +25,26 @@ from gxsim.model.k8s.volume_drivers import UNZONED_DRIVER
 from gxsim.model.spec.placement import PlacedPods, Placement
 from gxsim.util.units import duration_s
 
+Text = Annotated[str, Meta(min_length=1, description="a text")]
+Quantity = Annotated[
+    str, Meta(pattern=r"^[0-9]+(\.[0-9]+)?([mkMGT]|[KMGT]i)?$", description="a quantity such as 500m or 64Gi")
+]
+Duration = Annotated[str, Meta(pattern=r"^[0-9.]+(ms|s|m|h)( |$)", description="a duration such as 50s")]
+Seconds = Annotated[str, Meta(pattern=r"^[0-9]+( |$)", description="whole seconds such as 300")]
+
 Object = dict[str, Any]
 
+START_S = 10.0  # simulation time of the recording's time 0; some actions precede it
 CLUSTER_WIDE = ("Node", "StorageClass", "PriorityClass")
-LOCAL, NETWORK = "local-path", "fake-csi"  # the StorageClasses of the recordings
-PROVISIONERS = {LOCAL: "rancher.io/local-path", NETWORK: UNZONED_DRIVER}
+STORAGE_CLASSES: list[Object] = [  # those of the recordings
+    {
+        "kind": "StorageClass",
+        "metadata": {"name": name},
+        "provisioner": driver,
+        "volumeBindingMode": "WaitForFirstConsumer",
+    }
+    for name, driver in (("local-path", "rancher.io/local-path"), ("fake-csi", UNZONED_DRIVER))
+]
 READYZ_LAG_S = 0.75  # an API server answers this long before its /readyz is ok
 LEASE_BEHIND_S = 0.6  # about three renewals at 2% mean jitter; runs begin 30 s after their kubelets
 MARKING_S = 0.3  # recorded median of how much a pass that marks nodes delays later passes
@@ -38,6 +54,154 @@ ACTION_LAG_S = 0.05  # actions at t = 0 are recorded within this time
 API_START = ("start", "kube-apiserver")
 TIMINGS = ("sim/start", "sim/ready", "sim/stop", "sim/run")
 EXITS = ("sim/exit", "sim/fail-index", "sim/term-exit")
+
+
+class RecordedFlags(Struct, rename="kebab"):
+    """The effective flags of the control plane. A remark may follow a value."""
+
+    node_monitor_period: Duration
+    node_monitor_grace_period: Duration
+    node_eviction_rate: NotNegative
+    secondary_node_eviction_rate: NotNegative
+    large_cluster_size_threshold: int
+    unhealthy_zone_threshold: Share
+    leader_elect: str
+    toleration_seconds: Seconds = field(name="tolerationSeconds(not-ready/unreachable)")
+
+
+class RecordedKubelet(Struct):
+    """The settings of the fake kubelet that the recording used."""
+
+    leaseRenewSeconds: Positive = 10.0
+    leaseRenewJitter: NotNegative = 0.04
+    returnResyncSeconds: NotNegative = 1.0
+    provisionerDelaySeconds: NotNegative | None = None
+
+
+class InitialPod(Struct):
+    name: str
+    node: str
+    owner: str | None = None
+    containerStarted_ms: float = 0.0
+    completionIndex: int | None = None
+
+
+class BatchStatus(Struct):
+    """The status of a Job or a CronJob."""
+
+    startTime: datetime | None = None
+    lastScheduleTime: datetime | None = None
+    succeeded: int = 0
+    failed: int = 0
+
+
+class InitialJob(Struct):
+    """A Job or a CronJob at the start of the run."""
+
+    name: str
+    owner: str | None = None
+    status: BatchStatus = field(default_factory=BatchStatus)
+
+
+class InitialNode(Struct):
+    name: str
+    labels: dict[str, str] = {}
+
+
+class InitialState(Struct):
+    pods: tuple[InitialPod, ...]
+    nodes: tuple[InitialNode, ...]
+    jobs: tuple[InitialJob, ...] = ()
+    cronJobs: tuple[InitialJob, ...] = ()
+
+
+class FaultTimes(Struct):
+    lastLeaseRenewal_ms: dict[str, float] = {}
+    t0UTC: datetime | None = None
+
+
+class RecordedPod(Struct):
+    """The milestones of one pod, in milliseconds since the fault."""
+
+    name: str
+    owner: str | None = None
+    node: str | None = None
+    initial: bool = False
+    phaseAtEnd: str = ""
+    created_ms: float | None = None
+    bound_ms: float | None = None
+    running_ms: float | None = None
+    unschedulable_ms: float | None = None
+    disruptionTarget_ms: float | None = None
+    deletionTimestamp_ms: float | None = None
+    gone_ms: float | None = None
+    finished_ms: float | None = None
+    finalPhase: str = ""
+    completionIndex: int | None = None
+    ready_ms: tuple[float, ...] = ()
+    notReady_ms: tuple[float, ...] = ()
+    endpoint_ms: tuple[tuple[float, str], ...] = ()
+
+
+class RecordedJob(Struct):
+    """The creation time of a Job, and its conditions as (time, condition, reason)."""
+
+    name: str
+    created_ms: float | None = None
+    conditions_ms: tuple[tuple[float, str, str], ...] = ()
+
+
+class RunSummary(Struct):
+    """The milestones of all nodes, as (time, description), and of all pods and Jobs."""
+
+    nodes: dict[str, tuple[tuple[float, str], ...]]
+    pods: tuple[RecordedPod, ...]
+    jobs: tuple[RecordedJob, ...] = ()
+
+
+class OperatorAction(Struct):
+    """One action of the operator. The verb determines which other fields apply."""
+
+    verb: str
+    node: str = ""
+    kind: str = ""
+    name: str = ""
+    component: str = ""
+    signal: str = ""
+    replicas: Annotated[int, Meta(ge=0, le=10_000, description="a whole number from 0 to 10,000")] = 0
+    gracePeriodSeconds: NotNegative | None = None
+    timeoutSeconds: NotNegative | None = None
+    object: StoredObject | None = None
+    patch: dict[str, Any] = {}
+    key: str = ""
+    value: str = ""
+    effect: str = ""
+    labels: dict[str, str | None] = {}
+    actions: tuple[OperatorAction, ...] = ()
+
+
+class RecordedEvent(Struct):
+    t_ms: float
+    kind: str
+    name: str
+    what: str
+    action: OperatorAction | None = None
+
+
+class RecordedRun(Struct):
+    scenario: Text
+    variant: str
+    effectiveDefaults: RecordedFlags
+    kubelet: RecordedKubelet
+    nodeCapacity: dict[str, Quantity]
+    workloads: tuple[StoredObject, ...]
+    initialState: InitialState
+    fault: FaultTimes
+    recordedSeconds: Positive
+    summary: RunSummary
+    events: tuple[RecordedEvent, ...]
+    namespace: Text = "default"
+    runsInSameCluster: int = 1
 
 
 class FailureRecording:
@@ -80,12 +244,13 @@ class FailureRecording:
             resync_s=kubelet.returnResyncSeconds + self.burst_write_s,
         )
         self.horizon_s = run.recordedSeconds
-        self.letter = run.scenario[0]
-        self.name = f"{run.scenario} {run.variant}"
+        self.name = f"{run.scenario[0]}/{run.scenario} {run.variant}"  # the first letter groups the checks
 
     def cluster(self) -> Cluster:
         """Load the initial nodes, StorageClasses and workloads as the API server stored them."""
-        objects = [*self._nodes(), *_storage_classes(), *self.objects()]
+        status = {"capacity": self.run.nodeCapacity}
+        nodes = [{"kind": "Node", "metadata": asdict(node), "status": status} for node in self.run.initialState.nodes]
+        objects = [*nodes, *STORAGE_CLASSES, *self.objects()]
         return load.assemble_cluster([self._as_stored(obj) for obj in objects])
 
     def load_workload(self, obj: Object) -> Workload:
@@ -132,16 +297,17 @@ class FailureRecording:
         """
         return self.last_renewal_s(node) - LEASE_BEHIND_S
 
-    def _nodes(self) -> list[Object]:
-        return [
-            {"kind": "Node", "metadata": asdict(node), "status": {"capacity": self.run.nodeCapacity}}
-            for node in self.run.initialState.nodes
-        ]
-
     def objects(self) -> list[Object]:
         """Return the initial objects. Of several versions of an object the first counts; later ones are actions."""
         objects = {(obj["kind"], obj["metadata"]["name"]): obj for obj in reversed(self.run.workloads)}
         return list(reversed(objects.values()))
+
+
+def require[T](value: T | None, name: str) -> T:
+    """Return *value*, or raise ScenarioError that the replay has no *name* if it is None."""
+    if value is None:
+        raise ScenarioError("", f"the replay has no {name}")
+    return value
 
 
 def workload_name(owner: str | None) -> str:
@@ -193,18 +359,6 @@ def _with_namespace(obj: Object, namespace: str) -> Object:
     return {**obj, "metadata": metadata}
 
 
-def _storage_classes() -> list[Object]:
-    return [
-        {
-            "kind": "StorageClass",
-            "metadata": {"name": name},
-            "provisioner": provisioner,
-            "volumeBindingMode": "WaitForFirstConsumer",
-        }
-        for name, provisioner in PROVISIONERS.items()
-    ]
-
-
 def _apiserver_start_s(events: Sequence[RecordedEvent]) -> float:
     """Return how long the API server took to answer after its last start, or the default if it was not restarted."""
     started = [
@@ -224,3 +378,62 @@ def _duration_s(setting: str) -> float:
 def _without_remark(setting: str) -> str:
     """Strip the remark from a setting such as ``300 (default)``."""
     return setting.split()[0]
+
+
+def restore_jobs(state: ClusterState, run: RecordedRun) -> dict[str, int]:
+    """Add the initial Jobs and their pods to *state*, and return the rows of the pods by name."""
+    records, began_s = state.records.get_or_create(Jobs), began_unix_s(run)
+    for cron_job in run.initialState.cronJobs:
+        if cron_job.status.lastScheduleTime is not None:
+            records.scheduled_unix_s[_owner_row(state, f"CronJob/{cron_job.name}")] = (
+                cron_job.status.lastScheduleTime.timestamp()
+            )
+    for job in run.initialState.jobs:
+        _restore_job(state, job, began_s)
+    pods = (pod for pod in run.initialState.pods if (pod.owner or "").startswith("Job/"))
+    return {pod.name: _restore_pod(state, pod) for pod in pods}
+
+
+def began_unix_s(run: RecordedRun) -> float:
+    """Return the Unix time at which the replay starts, ``START_S`` before the recording's time 0. CronJobs use it."""
+    return 0.0 if run.fault.t0UTC is None else run.fault.t0UTC.timestamp() - START_S
+
+
+def replica_group(state: ClusterState, pod: int) -> str:
+    """Return the workload name of *pod* as recordings use it. A CronJob's pod belongs to its Job."""
+    return state.owners[state.pod_owner[pod]].name if is_job_pod(state, pod) else owner_name(state, pod)
+
+
+def is_job_pod(state: ClusterState, pod: int) -> bool:
+    return state.pod_owner[pod] != NO_OWNER and state.owners[state.pod_owner[pod]].kind == "Job"
+
+
+def _restore_job(state: ClusterState, job: InitialJob, began_s: float) -> None:
+    """Restore the status of an initial *job*, first creating it if a CronJob owns it."""
+    if job.owner is None:
+        row = _owner_row(state, f"Job/{job.name}")
+    else:
+        row = state.add_owner(build_job(state, _owner_row(state, job.owner), job.name, 0.0))
+    started = job.status.startTime
+    state.records.get_or_create(Jobs).statuses[row] = JobStatus(
+        started_s=None if started is None else started.timestamp() - began_s,
+        succeeded=job.status.succeeded,
+        failed=job.status.failed,
+    )
+
+
+def _restore_pod(state: ClusterState, pod: InitialPod) -> int:
+    """Create the running *pod* of a Job on its recorded node, and return its row."""
+    job, index = _owner_row(state, pod.owner or ""), -1 if pod.completionIndex is None else pod.completionIndex
+    node = require(state.node_index.get(pod.node), f"node {pod.node}")
+    row = state.create(pod.name, state.owners[job].template, owner=job, ordinal=index)
+    state.bind(row, node)
+    state.start(row, START_S + pod.containerStarted_ms / 1000)
+    state.mark_pod_ready(row, 0.0)
+    return row
+
+
+def _owner_row(state: ClusterState, reference: str) -> int:
+    """Return the row of the owner that recordings write as in ``Job/work``. Raises ScenarioError."""
+    row = next((i for i, owner in enumerate(state.owners) if f"{owner.kind}/{owner.name}" == reference), None)
+    return require(row, reference.replace("/", " "))

@@ -1,4 +1,4 @@
-"""Extract node and pod milestones, in the same terms, from a recording and from gxsim's Timeline."""
+"""Extract node, pod and Job milestones, in the same terms, from a recording and from gxsim's Timeline."""
 
 from collections import defaultdict
 from collections.abc import Iterator
@@ -7,14 +7,16 @@ from typing import Any
 
 import numpy as np
 
-from gxsim.commands.studies.validate.conformance.kubernetes.failures_cluster import number_revisions, workload_name
-from gxsim.commands.studies.validate.conformance.kubernetes.failures_fields import RecordedPod, RunSummary
-from gxsim.commands.studies.validate.conformance.kubernetes.failures_jobs import is_job_pod, replica_group
-from gxsim.commands.studies.validate.conformance.kubernetes.failures_replay import (
+from gxsim.commands.studies.validate.conformance.kubernetes.failures_cluster import (
     START_S,
-    ReplayResult,
-    revision_number,
+    RecordedPod,
+    RunSummary,
+    is_job_pod,
+    number_revisions,
+    replica_group,
+    workload_name,
 )
+from gxsim.commands.studies.validate.conformance.kubernetes.failures_replay import ReplayResult, revision_number
 from gxsim.kube.state import (
     ENDPOINT_NOT_READY,
     ENDPOINT_READY,
@@ -29,6 +31,8 @@ from gxsim.kube.state import (
     UNKNOWN,
     Event,
 )
+from gxsim.model.k8s.job import COMPLETE, FAILED, FAILURE_TARGET, SUCCESS_CRITERIA_MET
+from gxsim.model.k8s.names import name_in
 
 Milestones = dict[str, list[float]]  # sorted times in seconds of the recording's clock, by milestone
 
@@ -49,6 +53,8 @@ ENDPOINT_NAMES = {
     NO_ENDPOINT: "removed",
 }
 CONDITIONS = {UNKNOWN: "Ready=Unknown", READY: "Ready=True"}
+# condition by Event reason
+SUSPENSIONS = {"Suspended": "Suspended=True JobSuspended", "Resumed": "Suspended=False JobResumed"}
 DISRUPTION_REASONS = ("TaintManagerEviction", "DeletionByPodGC", "EvictionByEvictionAPI", "Preempted", "Evicted")
 
 
@@ -110,6 +116,18 @@ def _recorded_pod(pod: RecordedPod, revision: int) -> PodMilestones:
     return run
 
 
+def recorded_jobs(summary: RunSummary) -> dict[str, Milestones]:
+    """Return the recorded milestones of each Job: its creation, and each condition with its reason."""
+    jobs: dict[str, Milestones] = {}
+    for job in summary.jobs:
+        milestones = jobs[job.name] = defaultdict(list)
+        if job.created_ms is not None:
+            milestones["created"].append(job.created_ms / 1000)
+        for time_ms, condition, reason in job.conditions_ms:
+            milestones[f"{condition} {reason}"].append(time_ms / 1000)
+    return jobs
+
+
 # ---- simulated ------------------------------------------------------------------------------------------------------
 
 
@@ -142,7 +160,7 @@ def simulated_pods(replayed: ReplayResult) -> list[PodMilestones]:
     disrupted = _disruptions(replayed.timeline.events)
     runs = []
     for pod in range(len(state.pod_names)):
-        node = state.nodes[state.pod_node[pod]].name if state.pod_node[pod] != PENDING else ""
+        node = state.node_name(int(state.pod_node[pod]))
         owner = int(state.pod_owner[pod])
         named = owner != NO_OWNER and state.owners[owner].kind == "StatefulSet"
         group = state.pod_names[pod] if named else replica_group(state, pod)
@@ -168,7 +186,9 @@ def simulated_pods(replayed: ReplayResult) -> list[PodMilestones]:
 
 def _pod_milestones(replayed: ReplayResult, pod: int) -> Iterator[tuple[str, float]]:
     """Yield (milestone, time) for each change of *pod*. Changes in one kubelet status update count once."""
-    swept = {time_s for time_s, key, reason in _pod_gc_deletions(replayed) if key == replayed.state.pod_key(pod)}
+    deletions = (event for event in replayed.timeline.events if event.reason == "DeletionByPodGC")
+    key = replayed.state.pod_key(pod)
+    swept = {event.time_s - START_S for event in deletions if event.name == key}  # such pods never report not Ready
     running: set[float] = set()
     for quantity, value_is, name in COLUMN_MILESTONES:
         for time_s, value in _changes(replayed, quantity, pod):
@@ -203,15 +223,6 @@ COLUMN_MILESTONES: tuple[tuple[str, Any, str], ...] = (
 )
 
 
-def _pod_gc_deletions(replayed: ReplayResult) -> list[tuple[float, str, str]]:
-    """Return (time, pod key, reason) for each pod that pod GC deleted. Such pods never report not Ready."""
-    return [
-        (event.time_s - START_S, event.name, event.reason)
-        for event in replayed.timeline.events
-        if event.reason == "DeletionByPodGC"
-    ]
-
-
 def _disruptions(events: tuple[Event, ...]) -> dict[str, list[float]]:
     """Return the times at which each pod got the DisruptionTarget condition, by pod key."""
     times_s: dict[str, list[float]] = defaultdict(list)
@@ -229,3 +240,30 @@ def _changes(replayed: ReplayResult, quantity: str, row: int, *, initial: bool =
     times, values = replayed.timeline.changes(quantity).for_row(row)
     pairs = list(zip((times - START_S).tolist(), values.tolist(), strict=True))
     return pairs if initial else [pair for pair in pairs if pair[0] > -START_S]
+
+
+def simulated_jobs(replayed: ReplayResult) -> dict[str, Milestones]:
+    """Return the milestones of each simulated Job by name, derived from its Events and named as in recordings."""
+    jobs: dict[str, Milestones] = {}
+    for owner in replayed.state.owners:
+        if owner.kind == "Job":
+            milestones = jobs.setdefault(owner.name, defaultdict(list))
+            milestones["created"] += [owner.created_s - START_S] if owner.created_s > 0 else []
+    reasons: dict[str, str] = {}  # why each Job is ending
+    for event in replayed.timeline.events:
+        if event.kind == "Job" and (condition := _condition(event, reasons)):
+            jobs[name_in(event.name)][condition].append(event.time_s - START_S)
+    return jobs
+
+
+def _condition(event: Event, reasons: dict[str, str]) -> str:
+    """Return the Job condition that accompanies *event*, or "" if none does.
+
+    The reasons of interim conditions are stored in *reasons*, because the final condition repeats them.
+    """
+    if event.reason in (FAILURE_TARGET, SUCCESS_CRITERIA_MET):
+        reasons[event.name] = event.related
+        return f"{event.reason}=True {event.related}"
+    if event.name in reasons and event.reason in ("Completed", reasons[event.name]):
+        return f"{COMPLETE if event.reason == 'Completed' else FAILED}=True {reasons[event.name]}"
+    return SUSPENSIONS.get(event.reason, "")

@@ -90,13 +90,12 @@ def _replay(recording: PodSecurityRecording) -> Iterator[ConformanceCheck]:
                 yield _check_warning(f"{case.id} as a Deployment in {namespace}", template, namespace, result, context)
     for added in recording.ephemeral:
         yield from _check_ephemeral(added, context)
-    for patch in recording.relabel.patches if recording.relabel else ():
-        yield _check_relabel(patch, recording.relabel.pods if recording.relabel else (), context)
+    if relabel := recording.relabel:
+        yield from (_check_relabel(patch, relabel.pods, context) for patch in relabel.patches)
 
 
 def _check_equal(name: str, actual: object, recorded: object) -> ConformanceCheck:
-    agreed = actual == recorded
-    return ConformanceCheck(name=name, agreed=agreed, detail="" if agreed else f"got {actual!r}, recorded {recorded!r}")
+    return ConformanceCheck(name, actual == recorded, f"got {actual!r}, recorded {recorded!r}")
 
 
 def _check_create(case: PodSecurityCase, context: AdmissionContext) -> Iterator[ConformanceCheck]:

@@ -11,7 +11,6 @@ from gxsim.commands.studies.validate.conformance.base.record import (
     DecodableObject,
     RecordingFamily,
     RecordingFormat,
-    has_keys,
 )
 from gxsim.loader.apply.manifests import build_cluster
 from gxsim.loader.files.documents import Document
@@ -66,10 +65,10 @@ def _replay(recording: _RbacRecording) -> Iterator[ConformanceCheck]:
         if not review.fork_affected:
             decision = permissions.decide(review.spec.user, review.spec.groups or (), review.spec.request)
             detail = _describe_mismatch(review, decision)
-            yield ConformanceCheck(name=f"review {index}", agreed=not detail, detail=detail)
+            yield ConformanceCheck(f"review {index}", not detail, detail)
     for name, rules in recording.aggregated_rules.items():
         detail = _describe_rule_mismatch(permissions, name, rules)
-        yield ConformanceCheck(name=f"rules of {name}", agreed=not detail, detail=detail)
+        yield ConformanceCheck(f"rules of {name}", not detail, detail)
 
 
 def _describe_mismatch(review: _Review, decision: AuthorizationDecision) -> str:
@@ -107,8 +106,5 @@ def _describe_rule_mismatch(permissions: Permissions, name: str, rules: list[dic
     return "; ".join(sorted(map(str, recorded ^ set(role.rules))))
 
 
-FAMILY = RecordingFamily(
-    name="rbac",
-    bound=1.0,
-    forms=(RecordingFormat(lambda document: has_keys(document, "objects", "reviews"), _RbacRecording, _replay),),
-)
+_FORM = RecordingFormat.mapping(_RbacRecording, _replay, "objects", "reviews")
+FAMILY = RecordingFamily(name="rbac", bound=1.0, forms=(_FORM,))

@@ -12,7 +12,6 @@ from gxsim.commands.studies.validate.conformance.base.record import (
     RecordingFamily,
     RecordingFormat,
     StoredObject,
-    has_keys,
 )
 from gxsim.kube.apiserver.admission_context import object_name
 from gxsim.kube.decode.pods import decode_pod as load_pod
@@ -97,17 +96,15 @@ class SchedulerRecording(Struct):
             raise ValueError("expected a Node among the objects")
 
 
-def replay(recording: SchedulerRecording) -> list[ConformanceCheck]:
+def replay(recording: SchedulerRecording) -> Iterator[ConformanceCheck]:
     """Repeat each recorded attempt, starting from the recorded outcomes of the earlier ones."""
     cluster = _ReplayCluster(recording.objects)
-    checks = []
     for index, step in enumerate(recording.steps):
         cluster.apply(step.events)
         differences = list(_differences(cluster, step))
         name = f"{recording.name} step {index}: {object_name(step.pod)}"
-        checks.append(ConformanceCheck(name=name, agreed=not differences, detail="; ".join(differences)))
+        yield ConformanceCheck(name, not differences, "; ".join(differences))
         cluster.adopt_outcome(step, index)
-    return checks
 
 
 class _ReplayCluster:
@@ -140,14 +137,10 @@ class _ReplayCluster:
             else:
                 self._objects.pop((event.kind, event.namespace, event.name), None)
                 if event.kind == "Pod":
-                    self._remove(f"{event.namespace}/{event.name}")
+                    if (row := self._rows.pop(f"{event.namespace}/{event.name}", None)) is not None:
+                        self.state.delete(row)
                     continue
             self._build()
-
-    def _remove(self, key: str) -> None:
-        row = self._rows.pop(key, None)
-        if row is not None:
-            self.state.delete(row)
 
     def create(self, pod: Pod) -> int:
         """Add *pod* to the state without a node, and return its row."""
@@ -308,7 +301,5 @@ def _describe_difference(what: str, actual: Any, expected: Any) -> Iterator[str]
     yield f"{what} is {actual}, recorded {expected}"
 
 
-_FORM = RecordingFormat(
-    lambda document: has_keys(document, "kubernetesVersion", "objects", "steps"), SchedulerRecording, replay
-)
+_FORM = RecordingFormat.mapping(SchedulerRecording, replay, "kubernetesVersion", "objects", "steps")
 FAMILY = RecordingFamily(name="scheduler", bound=1.0, forms=(_FORM,))

@@ -85,10 +85,11 @@ def test_real_etcd_is_disturbed_and_comes_back_alike(name: str, monkeypatch: pyt
     """The summary and the single trials record the same configurations, so each of these is simulated once."""
     deaf_member, quorum_loss, trials = etcd_outages.simulate_deaf_member, etcd_outages.simulate_quorum_loss, {}
 
-    def deaf_member_once(stream, *config):
-        if config not in trials:
-            trials[config] = deaf_member(stream, *config)
-        return trials[config]
+    def deaf_member_once(stream, mode, config):
+        key = (mode, config.members, config.heartbeat_ms, config.election_ms, config.prevote, config.oneway_ms)
+        if key not in trials:
+            trials[key] = deaf_member(stream, mode, config)
+        return trials[key]
 
     def quorum_loss_once(*config, leader_too, rng):
         if (config, leader_too) not in trials:

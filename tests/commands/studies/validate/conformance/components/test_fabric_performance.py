@@ -14,15 +14,13 @@ import pytest
 from msgspec import structs
 
 from gxsim.commands.studies.validate.conformance import validate
-from gxsim.commands.studies.validate.conformance.components import fabric_performance, fabric_performance_relations
+from gxsim.commands.studies.validate.conformance.components import fabric_performance
 from gxsim.commands.studies.validate.conformance.components.fabric_performance import (
     FAMILY,
-    check_row,
-    parse_measurement,
-)
-from gxsim.commands.studies.validate.conformance.components.fabric_performance_relations import (
     RELATIONS,
     check_relations,
+    check_row,
+    parse_measurement,
 )
 from gxsim.commands.studies.validate.conformance.components.fabric_performance_rows import (
     SETUP,
@@ -30,8 +28,6 @@ from gxsim.commands.studies.validate.conformance.components.fabric_performance_r
     PublishedMeasurement,
     build_trial,
     exclusion_reason,
-)
-from gxsim.commands.studies.validate.conformance.components.fabric_performance_trials import (
     simulate_trial,
     trial_capacity,
 )
@@ -204,9 +200,9 @@ def test_a_wrong_cost_breaks_its_relation(
     monkeypatch: pytest.MonkeyPatch, cost: str, factor: float, relation: int
 ) -> None:
     wrong = replace(FITTED, **{cost: factor * getattr(FITTED, cost)})
-    monkeypatch.setattr(fabric_performance_relations, "build_trial", lambda one: build_trial(one, wrong))
+    monkeypatch.setattr(fabric_performance, "build_trial", lambda one: build_trial(one, wrong))
     name = list(RELATIONS)[relation - 1]
-    monkeypatch.setattr(fabric_performance_relations, "RELATIONS", {name: RELATIONS[name]})
+    monkeypatch.setattr(fabric_performance, "RELATIONS", {name: RELATIONS[name]})
     assert [check.agreed for check in check_relations()] == [False]
 
 

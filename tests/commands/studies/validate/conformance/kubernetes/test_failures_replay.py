@@ -5,8 +5,7 @@ from typing import Any
 import pytest
 
 from gxsim.commands.studies.validate.conformance.kubernetes.failures import match_pods
-from gxsim.commands.studies.validate.conformance.kubernetes.failures_cluster import FailureRecording
-from gxsim.commands.studies.validate.conformance.kubernetes.failures_jobs import simulated_jobs
+from gxsim.commands.studies.validate.conformance.kubernetes.failures_cluster import FailureRecording, simulated_jobs
 from gxsim.commands.studies.validate.conformance.kubernetes.failures_milestones import PodMilestones, simulated_pods
 from gxsim.commands.studies.validate.conformance.kubernetes.failures_replay import (
     START_S,
