@@ -21,7 +21,7 @@ from pathlib import Path
 from unittest.mock import patch
 
 from gxsim import cli
-from gxsim.commands.inputs.init.report.examples import write_examples
+from gxsim.commands.inputs.init.report.scaffold import write_examples
 
 DOCS = Path(__file__).resolve().parent
 ROOT = DOCS.parent

@@ -30,8 +30,8 @@ def init(
     failure. The Suite has commented recovery targets. JSON Schemas give editors completion and validation.
     """
     from gxsim.cli.common.answers import show_summary
-    from gxsim.commands.inputs.init.report.examples import write_examples
     from gxsim.commands.inputs.init.report.scaffold import init as write_starter
+    from gxsim.commands.inputs.init.report.scaffold import write_examples
     from gxsim.commands.inputs.init.report.screen import examples_answer, starter_answer
 
     if examples and not filename:

@@ -163,7 +163,7 @@ def build_forms(tmp_path_factory):
 def anonymise(dump):
     """Write ``shared.json`` beside *dump*, as ``gxsim snapshot --anonymise`` does."""
     anonymised = anonymise_snapshot(*read_exported_objects([dump], anonymise=True))
-    write_file(anonymised.objects, anonymised.origin, dump.with_name("shared.json"))
+    write_file(anonymised.objects, anonymised.header, dump.with_name("shared.json"))
     return anonymised
 
 

@@ -14,17 +14,7 @@ from gxsim.commands.studies.validate.conformance.kubernetes.pod_security import 
 from gxsim.kube.apiserver.pod_security import PodSecurityStandard, standard_from_labels
 from gxsim.model.k8s.snapshot_header import SnapshotHeader
 from tests.support.answers import screen
-from tests.support.cases.admission import (
-    LABELS,
-    PRIVILEGED,
-    live,
-    namespace,
-    node,
-    saved,
-    snapshot,
-    spec,
-    web,
-)
+from tests.support.cases.admission import LABELS, PRIVILEGED, live, namespace, node, saved, snapshot, spec, web
 from tests.support.cases.web_app import played
 from tests.support.messages import Like
 from tests.support.paths import TESTS
@@ -176,7 +166,7 @@ def test_a_snapshot_that_was_anonymised_without_security_contexts_refuses_nothin
     tmp_path: Path, number: int, category: str, refused: int
 ) -> None:
     shared = anonymise_snapshot(snapshot(namespace("restricted"), spec()), SnapshotHeader(format=number))
-    write_file(shared.objects, shared.origin, path := tmp_path / "shared.json")
+    write_file(shared.objects, shared.header, path := tmp_path / "shared.json")
     assert (len(refusals(path)), [category for category, _ in notes(path)]) == (refused, [category])
 
 

@@ -15,12 +15,18 @@ from msgspec.json import decode, encode
 
 from gxsim.analysis.rbac.privileges import SYSTEM_ADMIN_PREFIXES, SYSTEM_NAME_PREFIXES
 from gxsim.analysis.rbac.resources import URL_VERBS, VERBS, list_resources, list_subresources
-from gxsim.commands.inputs.snapshot.custom_resources import GATEWAY_FIELDS, REPORT_FIELDS, VPA_RESOURCE, ProfileWords
+from gxsim.commands.inputs.snapshot.custom_resources import (
+    GATEWAY_FIELDS,
+    REPORT_FIELDS,
+    VPA_RESOURCE,
+    ProfileWords,
+    reduce_release,
+)
 from gxsim.commands.inputs.snapshot.kept_fields import KINDS, structs
 from gxsim.commands.inputs.snapshot.node_pools import anonymise_status, with_saved_settings
-from gxsim.commands.inputs.snapshot.release_paths import reduce_release
 from gxsim.commands.inputs.snapshot.replacement import NameMarker, assign_pseudonyms, substitute_pseudonyms
 from gxsim.commands.inputs.snapshot.saved_dependencies import annotate_dependencies, with_metadata
+from gxsim.commands.inputs.snapshot.snapshot_file import BuiltSnapshot
 from gxsim.commands.inputs.snapshot.values import (
     ACTIONS,
     NUMBER_OPERATORS,
@@ -115,21 +121,9 @@ WITHHELD = "(anonymised)"  # stands for the cause of a gap
 REVISION = "gxsim/revision"  # marks templates that differ only in dropped fields
 
 
-@dataclass(frozen=True, slots=True)
-class AnonymisedSnapshot:
-    """The anonymised ``objects`` and ``origin`` of a snapshot.
-
-    ``replacements`` maps each original word to its pseudonym.
-    """
-
-    objects: list[dict[str, Any]]
-    origin: SnapshotHeader
-    replacements: dict[str, str]
-
-
 def anonymise_snapshot(
     objects: Iterable[Object], origin: SnapshotHeader, known: Mapping[str, str] | None = None
-) -> AnonymisedSnapshot:
+) -> BuiltSnapshot:
     """Keep only the fields of *objects* that gxsim reads, and replace all names, addresses and images.
 
     Words that are *known* from an earlier snapshot keep their pseudonyms. An OperatorProfile among *objects* is not
@@ -168,7 +162,7 @@ def anonymise_snapshot(
     words = assign_pseudonyms(marked, known or {})
     kept, (kube_context, namespace), new_gaps = decode(substitute_pseudonyms(marked, words))
     origin = replace(origin, context=kube_context, namespace=namespace, api_versions=())
-    return AnonymisedSnapshot(kept, replace(origin, gaps=convert(new_gaps, tuple[SavedGap, ...])), words)
+    return BuiltSnapshot(kept, replace(origin, gaps=convert(new_gaps, tuple[SavedGap, ...])), words)
 
 
 def _anonymise_gap(gap: SavedGap, context: Context) -> SavedGap:
@@ -291,30 +285,26 @@ def _anonymise_operator_resource(obj: Object, context: Context) -> dict[str, Any
     """Anonymise a custom resource that a profile reads. It keeps its name if the profile asks for it."""
     fields = context.profiles.resources.reduce(obj)
     header = {field: fields.pop(field) for field in ("apiVersion", "kind")}
-    metadata = _apply_action(fields.pop("metadata"), "ObjectMeta", context)
+    metadata = header["metadata"] = _apply_action(fields.pop("metadata"), "ObjectMeta", context)
     if resource_name(obj) in ANNOUNCEMENT_FIELDS:
-        return {
-            **header,
-            "metadata": metadata,
-            "spec": _apply_action(fields.get("spec") or {}, "Announcement", context),
-        }
+        return header | {"spec": _apply_action(fields.get("spec") or {}, "Announcement", context)}
     if resource_name(obj) in REPORT_FIELDS:
         if obj["kind"] == CLUSTER_OPERATOR and obj["metadata"]["name"] in FOUNDATION_OPERATORS:
             metadata["name"] = obj["metadata"]["name"]
-        return {**header, "metadata": metadata, **_apply_action(fields, "Reporter", context)}
+        return header | _apply_action(fields, "Reporter", context)
     if resource_name(obj) == VPA_RESOURCE:
-        return {**header, "metadata": metadata, **_apply_action(fields, "Vpa", context)}
+        return header | _apply_action(fields, "Vpa", context)
     if resource_name(obj) == longhorn_disks.NODE:
-        return {**header, "metadata": metadata, **_apply_action(fields, "LonghornNode", context)}
+        return header | _apply_action(fields, "LonghornNode", context)
     if is_traefik_route(obj):
-        return {**header, "metadata": metadata, **_apply_action(fields, "TraefikRoute", context)}
+        return header | _apply_action(fields, "TraefikRoute", context)
     if obj["kind"] in GATEWAY_ROUTES:
-        return {**header, "metadata": metadata, "spec": _apply_action(fields.get("spec") or {}, "RouteSpec", context)}
+        return header | {"spec": _apply_action(fields.get("spec") or {}, "RouteSpec", context)}
     if resource_name(obj) in context.profiles.resources.names:
         metadata["name"] = obj["metadata"]["name"]
     elif resource_name(obj) not in GATEWAY_FIELDS:
         metadata["name"] = group_name(obj["metadata"]["name"], context)
-    return {**header, "metadata": metadata, **_apply_action(fields, "operator_setting", context)}
+    return header | _apply_action(fields, "operator_setting", context)
 
 
 def is_supported_kind(obj: Object) -> bool:

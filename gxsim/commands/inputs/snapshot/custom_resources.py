@@ -12,6 +12,7 @@ from typing import Any
 
 from gxsim.kube.apiserver.merge import LAST_APPLIED
 from gxsim.loader.files.live_objects import is_live_object
+from gxsim.loader.files.live_releases import KUSTOMIZATION, application_sources
 from gxsim.loader.objects import queues
 from gxsim.loader.objects.announcements import ANNOUNCEMENT_FIELDS
 from gxsim.loader.objects.ingresses import (
@@ -33,7 +34,7 @@ from gxsim.model.k8s.replacement import REPLACES
 from gxsim.model.k8s.replica_storage import DISK_SELECTOR, NODE_SELECTOR, VOLUME_SETTINGS
 from gxsim.model.k8s.status_reports import API_SERVICE_RESOURCE, CLUSTER_OPERATOR_RESOURCE, DEPLOYMENT_LIKE_RESOURCES
 from gxsim.model.spec.impact_class import IMPACT_CLASS_ANNOTATION
-from gxsim.util.nested_fields import field_at, list_at
+from gxsim.util.nested_fields import field_at, list_at, mapping_at
 
 Object = Mapping[str, Any]
 Fields = dict[str, Any]  # a tree of field names; None keeps a whole value, and a mapping applies to each list element
@@ -84,6 +85,8 @@ REPORT_FIELDS = {
     **dict.fromkeys(DEPLOYMENT_LIKE_RESOURCES, _WORKLOAD_FIELDS),
 }
 AMOUNT = re.compile(r"-1|\d{1,6}([kMGT]B)?|\d{1,6}(\.\d{1,3})?(k|[MGTP]|[KMGTP]i)|(\d{1,6}(ms|s|min|m|h))+|true|false")
+
+_RELEASE_METADATA = dict.fromkeys(("name", "namespace", "uid", "resourceVersion", "creationTimestamp"))
 
 
 @dataclass(frozen=True, slots=True)
@@ -154,6 +157,27 @@ def without_driver_config(obj: dict[str, Any]) -> dict[str, Any]:
     (obj.get("status") or {}).pop("devices", None)
     (obj["metadata"].get("annotations") or {}).pop(LAST_APPLIED, None)
     return obj
+
+
+def reduce_release(release: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the live *release* with only its identity, its source paths and its values files.
+
+    Of an Argo CD Application or a Flux Kustomization, these say where to make a fix. Repository URLs, inline values and
+    variables may hold passwords.
+    """
+    reduced: dict[str, Any] = select_fields(release, {"apiVersion": None, "kind": None, "metadata": _RELEASE_METADATA})
+    spec = mapping_at(release, "spec")
+    if release["kind"] == KUSTOMIZATION:
+        return reduced | {"spec": select_fields(spec, {"path": None})}
+    return reduced | {"spec": {"sources": [_reduce_source(source) for source in application_sources(spec)]}}
+
+
+def _reduce_source(source: Mapping[str, Any]) -> dict[str, Any]:
+    reduced: dict[str, Any] = select_fields(source, {"path": None, "chart": None})
+    if "helm" in source:
+        names = map(str, list_at(source, "helm", "valueFiles"))
+        reduced["helm"] = {"valueFiles": [name for name in names if "://" not in name]}
+    return reduced
 
 
 def select_fields(value: Any, fields: Mapping[str, Any] | None) -> Any:

@@ -7,9 +7,13 @@ from typing import Any
 
 from gxsim.analysis.inputs.case import resolve_case
 from gxsim.commands.inputs.snapshot.anonymise import is_supported_kind
-from gxsim.commands.inputs.snapshot.custom_resources import SavedResources, select_fields, without_driver_config
+from gxsim.commands.inputs.snapshot.custom_resources import (
+    SavedResources,
+    reduce_release,
+    select_fields,
+    without_driver_config,
+)
 from gxsim.commands.inputs.snapshot.node_pools import is_pool_object, reduce_pool_object
-from gxsim.commands.inputs.snapshot.release_paths import reduce_release
 from gxsim.commands.inputs.snapshot.saved_dependencies import annotate_dependencies, with_metadata
 from gxsim.errors import ScenarioError
 from gxsim.kube.apiserver.kinds import unqualified_kind
@@ -95,7 +99,7 @@ def read_exported_objects(paths: Sequence[Path], *, anonymise: bool) -> tuple[li
     pod_sources = _reduce_pod_sources(documents, resources)
     objects = annotate_dependencies(objects, complete=False)
     objects = [obj for obj in objects if obj["kind"] not in CONFIGURING_KINDS or is_pool_object(obj)]
-    return [pod_sources.get(id(obj)) or _reduce(obj, resources) for obj in objects], origin
+    return [pod_sources.get(id(obj)) or _strip_unread_content(obj, resources) for obj in objects], origin
 
 
 def _names_a_cluster(scenario: Document) -> bool:
@@ -178,12 +182,10 @@ def _reduce_pod_sources(documents: Sequence[Document], resources: SavedResources
     return reduced
 
 
-def _reduce(obj: dict[str, Any], resources: SavedResources) -> dict[str, Any]:
-    return resources.reduce(obj) if resources.is_read(obj) else _strip_unread_content(obj)
-
-
-def _strip_unread_content(obj: dict[str, Any]) -> dict[str, Any]:
+def _strip_unread_content(obj: dict[str, Any], resources: SavedResources) -> dict[str, Any]:
     """Reduce *obj* to what gxsim reads. Of an unknown kind, that is its name, labels and owners."""
+    if resources.is_read(obj):
+        return resources.reduce(obj)
     if is_device_object(obj):
         return without_driver_config(obj)
     if is_pool_object(obj):

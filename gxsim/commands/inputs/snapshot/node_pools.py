@@ -6,6 +6,7 @@ from typing import Any
 from msgspec.json import encode
 
 from gxsim.commands.inputs.snapshot.custom_resources import select_fields
+from gxsim.commands.inputs.snapshot.saved_dependencies import with_metadata
 from gxsim.commands.inputs.snapshot.values import Context, labels, name
 from gxsim.loader.node_pools.autoscalers import SAVED_SETTINGS, identify_autoscaler
 from gxsim.loader.node_pools.karpenter import is_karpenter_object
@@ -81,11 +82,7 @@ def with_saved_settings(obj: dict[str, Any]) -> dict[str, Any]:
     scaler, version, flags = program
     settings = (f"--{flag}={''.join(values[-1].split())}" for flag, values in flags.items())
     saved = " ".join([scaler, ".".join(map(str, version)) if version else "unknown", *settings])
-    metadata = pod.get("metadata") or {}
-    pod = {
-        **pod,
-        "metadata": {**metadata, "annotations": {**(metadata.get("annotations") or {}), SAVED_SETTINGS: saved}},
-    }
+    pod = with_metadata({**pod, "metadata": pod.get("metadata") or {}}, annotations={SAVED_SETTINGS: saved})
     return pod if obj["kind"] == "Pod" else {**obj, "spec": {**obj["spec"], "template": pod}}
 
 
@@ -98,8 +95,8 @@ def anonymise_status(objects: Sequence[Object], context: Context) -> list[dict[s
 
     Pseudonyms do not follow the providers' naming conventions, so each group gets the labels of its nodes.
     """
-    sizes = {size.name: size for obj in objects if is_status(obj) for size in parse_status(obj)}
     statuses = [obj for obj in objects if is_status(obj)]
+    sizes = {size.name: size for obj in statuses for size in parse_status(obj)}
     sizes = {size.name: size for size in _sizes_in_flags(objects, has_status=bool(sizes))} | sizes
     if not (sizes or statuses):
         return []

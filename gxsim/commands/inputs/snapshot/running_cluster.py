@@ -16,11 +16,11 @@ from gxsim.commands.inputs.snapshot.custom_resources import (
     REPORT_FIELDS,
     VPA_RESOURCE,
     built_in_resources,
+    reduce_release,
     without_driver_config,
 )
 from gxsim.commands.inputs.snapshot.kubectl import Connection, Kubectl, KubectlError
 from gxsim.commands.inputs.snapshot.node_pools import reduce_pool_object
-from gxsim.commands.inputs.snapshot.release_paths import reduce_release
 from gxsim.commands.inputs.snapshot.saved_dependencies import annotate_dependencies
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.apiserver.syntax import dns_label
@@ -318,8 +318,9 @@ class _Lister:
             return []
 
     def _skip(self, kinds: Iterable[str], error: KubectlError, subject: str, effect: str) -> None:
-        self.not_listed.update(dict.fromkeys(kinds, _skip_reason(error)))
-        self.warn(f"Skipped: {subject} ({_skip_reason(error)}). {effect}.")
+        reason = FORBIDDEN if _FORBIDDEN in error.problem else LIST_FAILED
+        self.not_listed.update(dict.fromkeys(kinds, reason))
+        self.warn(f"Skipped: {subject} ({reason}). {effect}.")
 
     def list_autoscaler_status(self, listings: Mapping[ExportedKind, _Listing]) -> list[Object]:
         """Get cluster-autoscaler's status ConfigMap, if the cluster has node groups or runs the autoscaler."""
@@ -372,10 +373,6 @@ def _decode_items(output: bytes, resources: str) -> list[Object]:
         return msgspec.json.decode(output, type=_List).items
     except msgspec.DecodeError as error:
         raise KubectlError(f"kubectl get {resources}", f"expected a list of objects in JSON: {error}") from None
-
-
-def _skip_reason(error: KubectlError) -> str:
-    return FORBIDDEN if _FORBIDDEN in error.problem else LIST_FAILED
 
 
 def _find_unlistable(kinds: Kinds, error: KubectlError) -> dict[ExportedKind, str]:

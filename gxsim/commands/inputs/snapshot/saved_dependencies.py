@@ -1,22 +1,34 @@
 """Annotate each workload with what its settings reveal, because a snapshot drops ConfigMaps and Secrets."""
 
+import math
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from typing import Any
+from typing import Any, Literal
 
-from msgspec.json import encode
+from msgspec.json import decode, encode
 
-from gxsim.commands.inputs.snapshot.saved_store_settings import empty_secrets, encode_store_settings
 from gxsim.kube.apiserver.admission_context import object_namespace
+from gxsim.kube.datastores.data_directory import DATA_COVERED, find_coverage
+from gxsim.kube.datastores.deciding_values import list_store_settings
+from gxsim.kube.datastores.roles import SAVED_ROLE, find_dataless_role
+from gxsim.kube.datastores.settings import Origin, SavedSettings, read_settings
 from gxsim.kube.decode.pods import decode_pod
 from gxsim.loader.objects.objects import READ_ERRORS, WORKLOADS, index_configurations, parse_service, parse_workload
-from gxsim.model.k8s.cluster import Service
+from gxsim.model.catalogue.datastores import DATASTORES
+from gxsim.model.catalogue.software import Datastore
+from gxsim.model.catalogue.store_settings import FAILOVER
+from gxsim.model.k8s.cluster import Configurations, Service
 from gxsim.model.k8s.pod import SAVED_DEPENDENCIES, SAVED_STORE_SETTINGS, PodTemplate
 from gxsim.simulation.dependencies.cluster_dns_names import find_intended_services
 from gxsim.simulation.dependencies.references import WRONG, Reference, ReferenceFinder, SavedReferences
 
 Object = dict[str, Any]
+
+_STORES = [entry for entry in DATASTORES if isinstance(entry, Datastore)]
+SETTING_NAMES = frozenset(
+    {FAILOVER.name, DATA_COVERED, SAVED_ROLE, *(setting.name for store in _STORES for setting in store.all_settings)}
+)
 
 
 def annotate_dependencies(objects: Sequence[Object], *, complete: bool) -> list[Object]:
@@ -29,7 +41,7 @@ def annotate_dependencies(objects: Sequence[Object], *, complete: bool) -> list[
     if not complete and not configurations:
         return list(objects)
     full, bare = ReferenceFinder(services, configurations), ReferenceFinder(services, {})
-    without_secrets = empty_secrets(configurations)
+    without_secrets = {key: {} if key[0] == "Secret" else obj for key, obj in configurations.items()}
     present = {
         (obj["kind"], object_namespace(obj), obj["metadata"]["name"]) for obj in objects if obj["kind"] in WORKLOADS
     }
@@ -108,3 +120,55 @@ def with_metadata(obj: Object, **added: Mapping[str, str]) -> Object:
     for field, entries in added.items():
         metadata[field] = {**(metadata.get(field) or {}), **entries}
     return {**obj, "metadata": metadata}
+
+
+# ---- the deciding values of datastores
+
+
+def encode_store_settings(
+    template: PodTemplate, configurations: Configurations, without_secrets: Configurations, *, complete: bool
+) -> str:
+    """Return the annotation for *template*; empty if it is no datastore, or if its pod spec shows all its settings.
+
+    Only numbers and the words ``default`` and ``unreadable`` are saved. A value that a Secret decides is unreadable.
+    *without_secrets* is *configurations* with no data in any Secret. With *complete*, the pod spec will be reduced too.
+    """
+    settings, coverage = list_store_settings(template), find_coverage(template, configurations)
+    role = find_dataless_role(template) if complete else None
+    if not (settings or coverage or role):
+        return ""
+    actual = read_settings(settings, template, configurations)
+    public = read_settings(settings, template, without_secrets)
+    is_visible = actual == public == read_settings(settings, template, {}) and coverage == find_coverage(template, {})
+    if is_visible and not complete:
+        return ""
+    values: dict[str, float | Literal["default", "unreadable"]] = {}
+    if role:
+        values[SAVED_ROLE] = float(role.can_replicate)
+    if coverage and coverage == find_coverage(template, without_secrets):
+        values[DATA_COVERED] = float(coverage.is_covered)
+    for name, (number, origin) in public.items():
+        if origin is Origin.UNREADABLE or public[name] != actual[name]:
+            values[name] = "unreadable"
+        elif origin is Origin.DEFAULT or number is None or math.isinf(number):
+            values[name] = "default"
+        else:
+            values[name] = number
+    return encode(SavedSettings(values, complete)).decode()
+
+
+def anonymise_saved_settings(text: Any) -> str:
+    """Keep only the catalogue's settings in a saved annotation."""
+    saved = decode(text, type=SavedSettings)
+    values: Mapping[str, Any] = {name: value for name, value in saved.values.items() if name in SETTING_NAMES}
+    return encode(SavedSettings(values, saved.complete)).decode()
+
+
+def anonymise_declaration(text: Any) -> str:
+    """Keep only the entries of a ``gxsim/store`` annotation that give a known setting a number or a switch."""
+    kept = []
+    for entry in str(text).split(","):
+        name, _, word = (part.strip() for part in entry.partition("="))
+        if name in SETTING_NAMES and (word in ("true", "false", "yes", "no", "on", "off") or word[:1].isdecimal()):
+            kept.append(f"{name}={word}")
+    return ", ".join(kept)

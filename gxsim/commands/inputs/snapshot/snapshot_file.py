@@ -4,7 +4,7 @@ import json
 import zlib
 from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import msgspec
 
@@ -15,6 +15,15 @@ from gxsim.model.k8s.snapshot_header import FIELD, SnapshotHeader
 from gxsim.util.atomic_write import write_file as write_whole
 
 SUFFIXES = (".json", ".json.gz")
+
+
+class BuiltSnapshot(NamedTuple):
+    """A snapshot to write. ``replacements`` maps words to pseudonyms, and ``redactions`` counts redacted values."""
+
+    objects: list[dict[str, Any]]
+    header: SnapshotHeader
+    replacements: dict[str, str]
+    redactions: int = 0
 
 
 def check_name(path: Path) -> None:

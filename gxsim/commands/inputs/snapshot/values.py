@@ -16,7 +16,7 @@ from msgspec.json import decode, encode
 from gxsim.commands.inputs.snapshot import public_words as public
 from gxsim.commands.inputs.snapshot.custom_resources import ProfileWords
 from gxsim.commands.inputs.snapshot.replacement import NameMarker, mark_address, mark_network, mark_word
-from gxsim.commands.inputs.snapshot.saved_store_settings import anonymise_declaration, anonymise_saved_settings
+from gxsim.commands.inputs.snapshot.saved_dependencies import anonymise_declaration, anonymise_saved_settings
 from gxsim.kube.apiserver import pod_security_checks as checks
 from gxsim.kube.apiserver.syntax import is_ip_address
 from gxsim.kube.controllers.admission.sidecar_injection import is_quantity

@@ -21,18 +21,17 @@ from gxsim.commands.studies.audit.claims_file import (
     NO_RECORD,
     ClaimsFile,
     DocumentedClaim,
-    inherit_measures,
+    inherit_measure,
     read_claims,
 )
 from gxsim.commands.studies.audit.contradictions import ContradictionRow, find_contradictions
 from gxsim.commands.studies.audit.fixes import find_fixes
-from gxsim.commands.studies.audit.judging import JudgedClaim, judge_claim
-from gxsim.commands.studies.audit.measures.long_run import has_used_failure_rates
+from gxsim.commands.studies.audit.judging import CONTRADICTED, DEPENDS, JudgedClaim, judge_claim
+from gxsim.commands.studies.audit.measures.recovery import has_used_failure_rates
 from gxsim.commands.studies.audit.measures.runs import simulate_once
 from gxsim.commands.studies.audit.record import RecordVerdict, judge_on_record, load_record
 from gxsim.commands.studies.audit.subject import AuditSubject
 from gxsim.commands.studies.audit.tables import CONTRADICTIONS, AssertionRow, ClaimRow, assertions_table, claims_table
-from gxsim.commands.studies.audit.verdicts import CONTRADICTED, DEPENDS
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.files.fields import as_list, suggest_name
@@ -186,10 +185,7 @@ def audit(
     cluster, judged = AuditSubject(inputs, loading, made), list[JudgedClaim]()
     beginning = cluster.placed.summary_in("")
     record_paths = [*map(str, as_list(record))]
-    if record_paths == [NO_RECORD]:
-        files = []
-    else:
-        files = record_paths or [*claims_file.record]
+    files = [] if record_paths == [NO_RECORD] else record_paths or [*claims_file.record]
     recorded = load_record(AuditSubject(files, replace(loading, node_shapes=())), claims_file.record) if files else None
     records = dict[str, RecordVerdict]()
     with step(SIMULATE, "statements") as progress:
@@ -267,7 +263,9 @@ def _resolve_claims_and_inputs(
         raise ScenarioError(selected.file, "no cluster to audit; add spec.input, or pass the cluster's files")
     if in_paths and not selected.record:
         selected = replace(selected, record=in_paths[0].record, record_note=in_paths[0].record_note)
-    return replace(selected, claims=inherit_measures(selected.claims, in_paths[0].claims if in_paths else ())), inputs
+    others = {claim.id: claim for claims_file in in_paths for claim in claims_file.claims}
+    claims = tuple(inherit_measure(claim, others.get(claim.id)) for claim in selected.claims)
+    return replace(selected, claims=claims), inputs
 
 
 def _find_claims_file(path: str | Path) -> Path | None:

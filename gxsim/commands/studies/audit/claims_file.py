@@ -1,6 +1,6 @@
 """Read a ``kind: Claims`` file: the statements of a cluster's documentation, and the measure for each."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -163,18 +163,10 @@ def resolve_file(name: ConfigNode) -> str:
     return str(file) if file.exists() else text
 
 
-def inherit_measures(
-    claims: Sequence[DocumentedClaim], others: Sequence[DocumentedClaim]
-) -> tuple[DocumentedClaim, ...]:
-    """Return *claims*, where each claim without a measure inherits that of the claim in *others* with its ID."""
-    by_id = {other.id: other for other in others}
-    return tuple(
-        _inherit_from(claim, by_id[claim.id]) if claim.id in by_id and not claim.measure else claim for claim in claims
-    )
-
-
-def _inherit_from(claim: DocumentedClaim, other: DocumentedClaim) -> DocumentedClaim:
-    """Return *claim* with the measure and premises of *other*, and with the other fields of it that *claim* lacks."""
+def inherit_measure(claim: DocumentedClaim, other: DocumentedClaim | None) -> DocumentedClaim:
+    """Return *claim*. If it has no measure, it gets the measure and premises of *other*, and the fields it lacks."""
+    if other is None or claim.measure:
+        return claim
     scenario, chosen = claim.scenario or other.scenario, claim.chosen or other.chosen
     return replace(
         claim,

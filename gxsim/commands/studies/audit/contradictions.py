@@ -7,8 +7,7 @@ from typing import Annotated
 
 from gxsim.commands.studies.audit.assertions import Assertion
 from gxsim.commands.studies.audit.claims_file import KEY_SEPARATOR
-from gxsim.commands.studies.audit.judging import JudgedClaim
-from gxsim.commands.studies.audit.verdicts import CONTRADICTED, accepted_range, is_same_text
+from gxsim.commands.studies.audit.judging import CONTRADICTED, JudgedClaim, accepted_range, is_same_text
 from gxsim.model.base.table import Row
 
 

@@ -4,8 +4,8 @@ import os
 from collections.abc import Iterator
 
 from gxsim.analysis.base.fix_table import Fix, Label
+from gxsim.commands.studies.audit.judging import CONTRADICTED, HOLDS, VERDICTS
 from gxsim.commands.studies.audit.tables import ClaimRow
-from gxsim.commands.studies.audit.verdicts import CONTRADICTED, HOLDS, VERDICTS
 from gxsim.model.base.table import Table
 
 

@@ -12,10 +12,9 @@ from typing import NamedTuple
 
 from gxsim.commands.studies.audit.assertions import Assertion, parse_assertions
 from gxsim.commands.studies.audit.claims_file import DocumentedClaim, RecordOptions, resolve_file
-from gxsim.commands.studies.audit.judging import JudgedClaim, evaluate_assertion
+from gxsim.commands.studies.audit.judging import JudgedAssertion, JudgedClaim, evaluate_assertion, judge_assertion
 from gxsim.commands.studies.audit.measure import not_measured
 from gxsim.commands.studies.audit.subject import AuditSubject
-from gxsim.commands.studies.audit.verdicts import JudgedAssertion, judge_assertion
 from gxsim.errors import ScenarioError
 from gxsim.loader.scenario.bases import load_layers
 from gxsim.loader.scenario.kinds import CLUSTER, find_scenario, scenario_names

@@ -69,17 +69,13 @@ class AuditSubject:
         changes = (word for change in self._changes for word in (change.flag, change.masked_value))
         return shlex.join(["gxsim", *words, *files, *self._loading.words, *changes])
 
-    def _with_paths(self, paths: Sequence[str | Path], *, with_shapes: bool) -> AuditSubject:
-        """Create a subject for other *paths* with the same options. Node shapes are kept only *with_shapes*."""
-        loading = self._loading if with_shapes else replace(self._loading, node_shapes=())
-        return AuditSubject(paths, loading, self._changes)
-
 
 def _in_scenario(subject: AuditSubject, file: str) -> AuditSubject:
     """Create the subject for the Scenario *file*: alone if it has manifests, otherwise added to *subject*."""
     document = read_one(file)
-    stands_alone = isinstance(document.value, dict) and has_manifests(load_layers(document))
-    return subject._with_paths([file] if stands_alone else [*subject.paths, file], with_shapes=not stands_alone)
+    if isinstance(document.value, dict) and has_manifests(load_layers(document)):
+        return AuditSubject([file], replace(subject._loading, node_shapes=()), subject._changes)
+    return AuditSubject([*subject.paths, file], subject._loading, subject._changes)
 
 
 def _short_name(path: str | Path) -> str:

@@ -10,9 +10,8 @@ from typing import Annotated
 from msgspec import structs
 
 from gxsim.commands.studies.audit.contradictions import ContradictionRow
-from gxsim.commands.studies.audit.judging import JudgedClaim
+from gxsim.commands.studies.audit.judging import JudgedAssertion, JudgedClaim
 from gxsim.commands.studies.audit.record import NOT_RECORDED, RecordVerdict
-from gxsim.commands.studies.audit.verdicts import JudgedAssertion
 from gxsim.loader.scenario.kinds import bundled_folder
 from gxsim.model.base.table import Row, Table, TableSchema
 
@@ -95,8 +94,12 @@ def claims_table(claims: Iterable[JudgedClaim], records: Records, audit_command:
             file=_portable_path(file),
             line=int(line),
             **_verdict_cells(judged, judged.deciding[0], audit_command),
-            **_claim_record_cells(records.get(judged.claim.id), audit_command),
+            **_UNRECORDED,
         )
+        if recorded := records.get(judged.claim.id):
+            _, recorded_value = summarize_values([*_assertion_rows(recorded.judged, audit_command)])
+            cells = _record_cells(recorded, recorded.judged.deciding[0], audit_command)
+            row = structs.replace(row, **cells | {"record_value": recorded_value})
         rows.append(structs.replace(row, stated=stated, value=value))
     return CLAIMS.build(rows)
 
@@ -134,14 +137,6 @@ def _record_cells(recorded: RecordVerdict, part: JudgedAssertion, audit_command:
         evidence += f" Depends on {part.depends_on}."
     extra = {"record_evidence": evidence, "record_source": recorded.source}
     return {f"record_{name}": row[name] for name in ("verdict", "value", "command")} | extra
-
-
-def _claim_record_cells(recorded: RecordVerdict | None, audit_command: str) -> dict[str, str]:
-    """Build the ``record_*`` cells for a whole claim."""
-    if recorded is None:
-        return _UNRECORDED
-    _, value = summarize_values([*_assertion_rows(recorded.judged, audit_command)])
-    return _record_cells(recorded, recorded.judged.deciding[0], audit_command) | {"record_value": value}
 
 
 def _assertion_rows(claim: JudgedClaim, audit_command: str) -> Iterator[AssertionRow]:

@@ -8,7 +8,7 @@ import math
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Annotated, Literal, Unpack, cast
+from typing import Annotated, Literal, Unpack, cast, get_args
 
 from msgspec import structs
 
@@ -32,9 +32,9 @@ from gxsim.commands.studies.bench.bench_measurement import (
     CaseMeasurement,
     PodSize,
     PodsPerNode,
+    list_worse_outages,
     measure,
 )
-from gxsim.commands.studies.bench.bench_outages import list_worse_outages
 from gxsim.errors import ScenarioError
 from gxsim.loader.files.fields import as_list
 from gxsim.loader.files.in_memory import Document, File, accepts_in_memory
@@ -81,21 +81,9 @@ BENCH_FIGURES = TableSchema(
 
 
 MetricVerdict = Literal[
-    "worse", "better", "changed", "same", "new", "gone", "broken", "undecided", "close", "accepted", "holds"
+    "broken", "worse", "gone", "undecided", "close", "accepted", "changed", "better", "new", "holds", "same"
 ]
-WORST_FIRST: tuple[MetricVerdict, ...] = (
-    "broken",
-    "worse",
-    "gone",
-    "undecided",
-    "close",
-    "accepted",
-    "changed",
-    "better",
-    "new",
-    "holds",
-    "same",
-)
+WORST_FIRST: tuple[MetricVerdict, ...] = get_args(MetricVerdict)
 UNMET_EXPECTATIONS, REGRESSIONS = "expectations", "regressions"  # the subjects of the fixes
 
 
@@ -383,11 +371,7 @@ def run_suite(
 def find_skipped_cases(suite: BenchSuite, path: str | Path) -> dict[str, str]:
     """Map each optional case of the suite at *path* that lacks a file to its first missing file."""
     folder = Path(path).parent
-    return {
-        case.name: case.first_missing_file(folder)
-        for case in suite.cases
-        if case.optional and case.first_missing_file(folder)
-    }
+    return {case.name: file for case in suite.cases if case.optional and (file := case.first_missing_file(folder))}
 
 
 def count_moves(before: PodsPerNode, now: PodsPerNode) -> dict[str, int]:

@@ -29,13 +29,7 @@ UNTIL_REPAIR: Final = "until repair"  # JSON has no infinity
 MAX_UNCOMPRESSED_ENTRIES = 300  # a baseline compresses placements with more entries
 MAX_PLACEMENT_BYTES = 64 << 20  # decompressed size; enough for a million pods
 Amount = Annotated[int, Meta(ge=0, description="a number of at least 0")] | Annotated[float, Meta(ge=0)]
-Request = Annotated[int, Meta(ge=0, le=2**60, description="a whole number of at least 0")]
 NodeCountsText = Annotated[str, Meta(pattern=r"^([^, ]+( x[0-9]+)?(, |$))*$", description="nodes such as 'a x2, b'")]
-
-
-class _ReferencePod(Struct, rename="camel"):
-    cpu_milli: Request
-    memory_bytes: Request
 
 
 class _Case(Struct, kw_only=True, rename="camel"):
@@ -46,7 +40,7 @@ class _Case(Struct, kw_only=True, rename="camel"):
     objectives: dict[str, Amount] | UnsetType = UNSET
     outages: dict[str, Amount | Literal["until repair"] | None] | UnsetType = UNSET  # downtimes in seconds
     speed: Amount | None = None
-    reference_pod: _ReferencePod | None = None
+    reference_pod: PodSize | None = None
     places: dict[str, NodeCountsText] | str | None = None
 
 
@@ -76,10 +70,8 @@ def write_baseline(path: str | Path, suite: BenchSuite, measured: Sequence[CaseM
             if case.outages is None
             else {name: UNTIL_REPAIR if down_s == math.inf else down_s for name, down_s in case.outages.items()},
             speed=case.speed,
-            reference_pod=_ReferencePod(*case.reference_pod) if case.reference_pod else None,
-            places=_format_placement(case.places)
-            if len(case.places) <= MAX_UNCOMPRESSED_ENTRIES
-            else _compress(_format_placement(case.places)),
+            reference_pod=case.reference_pod,
+            places=_format_placement(case.places),
         )
         for case in measured
     }
@@ -131,7 +123,6 @@ def _decode_case(name: str, case: _Case, document: Document) -> CaseMeasurement:
             problem = "expected what gxsim bench --update writes; write it again"
             raise document.error(("cases", name, "places"), problem) from None
     places = {key: _parse_node_counts(nodes) for key, nodes in texts.items()}
-    pod = PodSize(case.reference_pod.cpu_milli, case.reference_pod.memory_bytes) if case.reference_pod else None
     outages = None
     if case.outages is not UNSET:
         outages = {key: math.inf if isinstance(down_s, str) else down_s for key, down_s in case.outages.items()}
@@ -142,13 +133,14 @@ def _decode_case(name: str, case: _Case, document: Document) -> CaseMeasurement:
         objectives=case.objectives or {},
         places=places,
         speed=case.speed,
-        reference_pod=pod,
+        reference_pod=case.reference_pod,
         outages=outages,
     )
 
 
-def _format_placement(places: PodsPerNode) -> dict[str, str]:
-    return {key: format_node_counts(nodes) for key, nodes in places.items()}
+def _format_placement(places: PodsPerNode) -> dict[str, str] | str:
+    texts = {key: format_node_counts(nodes) for key, nodes in places.items()}
+    return texts if len(texts) <= MAX_UNCOMPRESSED_ENTRIES else _compress(texts)
 
 
 def _compress(texts: Mapping[str, str]) -> str:

@@ -2,7 +2,7 @@
 
 import re
 from collections import ChainMap
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from fnmatch import fnmatchcase
 from typing import NamedTuple
@@ -13,8 +13,9 @@ from gxsim.analysis.inputs.input_summary import InputSummary, summarise_input
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.analysis.scenario.expectations import ONGOING_AT_END, at_risk_remark, evaluate_expectations, observe
 from gxsim.analysis.scenario.simulate import LazyRun
-from gxsim.commands.failures.availability.availability import Availability
-from gxsim.commands.studies.sweep.yearly_downtime import compute_availability, yearly_downtime_s
+from gxsim.commands.failures.availability.availability import Availability, availability
+from gxsim.commands.failures.availability.fault_tree.histories import YEAR_S
+from gxsim.commands.failures.availability.subjects import PRODUCT, AvailabilitySubject
 from gxsim.errors import ExpectationError
 from gxsim.loader.case import Case
 from gxsim.loader.files.fields import suggest_name
@@ -213,7 +214,11 @@ def run_and_measure(
         scenario = replace(scenario, faults=(), horizon_s=1.0, replay=False)
     with case.located():
         run = LazyRun(replace(case, scenario=scenario), earlier)
-        yearly = compute_availability(case, excluded) if any(measure.is_yearly for measure in measures) else None
+        # The *excluded* subjects stay out of the product even if they work here, so that all points measure the same.
+        # Bare Service names apply to simulated runs only.
+        subjects = set(excluded).difference(service.key for service in case.cluster.services)
+        is_yearly = any(measure.is_yearly for measure in measures)
+        yearly = availability(case, not_in_product=subjects) if is_yearly else None
         observations = [
             measure.read_from_availability(yearly)
             if yearly and measure.is_yearly
@@ -223,3 +228,62 @@ def run_and_measure(
         summary = run.summarise()
         gaps = (*run.find_gaps(summary), *(yearly.beginning.touched_gaps if yearly else ()))
         return MeasuredRun(run, observations, yearly, summary, gaps)
+
+
+# ---- yearly downtime -------------------------------------------------------------------------------------------------
+
+
+class DowntimeBasis(NamedTuple):
+    """The assumptions behind a yearly downtime: unmeasured *rates*, and workloads with and without a restore time."""
+
+    rates: str = ""
+    restored: Sequence[str] = ()
+    unrestored: Sequence[str] = ()
+
+    @classmethod
+    def from_result(cls, answer: Availability) -> DowntimeBasis:
+        """Extract the unmeasured failure rates, and which restore times are known, from an availability result."""
+        restored = [workload for workload, is_known in answer.restores.items() if is_known]
+        return cls(answer.unmeasured_rates, restored, sorted(answer.restores.keys() - restored))
+
+    @property
+    def rates_text(self) -> str:
+        return self.rates or "only configured failure rates"
+
+
+def availability_notes(result: Availability) -> Iterator[str]:
+    """Yield the assumptions of an availability *result* that may differ between points."""
+    yield f"yearly downtime uses {DowntimeBasis.from_result(result).rates_text}"
+    down = listed(result.failing, 3) if result.failing else "nothing"
+    yield f"{down} {'are' if result.failing[1:] else 'is'} already down"
+    if result.product:
+        yield f"overall downtime covers {listed([subject.key for subject in result.product], 3)}"
+
+
+def yearly_downtime_s(result: Availability, name: str) -> tuple[float, str]:
+    """Return the yearly downtime of the subject *name*, and a remark on why it may be longer.
+
+    A subject that is down without any fault is down all year, and so is the product that includes it. Raises
+    LookupError for an unknown or ambiguous name.
+    """
+    rows = {AvailabilitySubject(row.kind, row.subject).key: row for row in result.availability.records()}
+    key = _resolve_subject(name, [*rows, *result.failing])
+    if key not in rows or rows[key].left_out:
+        return YEAR_S, ""
+    minutes, remarks = rows[key].down_minutes, [*result.doubts]
+    if key == PRODUCT and result.not_in_product:
+        remarks.insert(0, f"overall downtime excludes {listed(result.not_in_product, 3)} (down in the baseline)")
+    if (rows[key].may_be_down_minutes or 0.0) > minutes:
+        remarks.append("inferred dependencies may add downtime")
+    return 60 * minutes, "; ".join(remarks)
+
+
+def _resolve_subject(name: str, keys: Collection[str]) -> str:
+    """Resolve *name* to one of the subject *keys*. The kind, as in ``path checkout``, is needed only if ambiguous."""
+    named = [name] if name in keys else [key for key in keys if key.endswith(f" {name}")]
+    if not named:
+        names = sorted({PRODUCT, *(key.rpartition(" ")[2] for key in keys)})
+        raise LookupError(f"{name!r} is not a Service, path, consensus group or channel; {suggest_name(name, names)}")
+    if named[1:]:
+        raise LookupError(f"{name!r} is ambiguous; write {' or '.join(named)}")
+    return named[0]

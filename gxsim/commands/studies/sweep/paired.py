@@ -19,6 +19,7 @@ from gxsim.analysis.scenario.expectations import ONGOING_AT_END, observe
 from gxsim.analysis.scenario.simulate import LazyRun
 from gxsim.commands.studies.sweep.exposure import (
     FaultExposure,
+    WorkloadsByNode,
     describe_rare_fault,
     measure_exposure,
     placement_notes,
@@ -28,7 +29,7 @@ from gxsim.commands.studies.sweep.intervals import paired_difference, paired_pro
 from gxsim.commands.studies.sweep.metrics import (
     HIGHER_IS_BETTER,
     HOLDS,
-    MetricValue,
+    MeasuredRun,
     StudyMetric,
     build_start,
     default_metrics,
@@ -116,7 +117,7 @@ class _SideResult(NamedTuple):
     remarks: dict[MetricKey, str]
     objects: set[tuple[str, str]]
     exposure: FaultExposure
-    gaps: tuple[Gap, ...] = ()
+    gaps: tuple[Gap, ...]
 
 
 @accepts_in_memory("old", "new")
@@ -174,15 +175,9 @@ def paired(
     check_runs(runs)
     if runs < 2:
         raise ScenarioError(Argument("runs"), "a confidence interval needs at least 2 runs; try 24")
+    loading = LoadOptions(node_shapes, scheduler, variables, strict=strict, autoscaling=autoscaling)
     with shared_load_cache():
-        cases = [
-            _require_scenario(
-                resolve_case(
-                    side, LoadOptions(node_shapes, scheduler, variables, strict=strict, autoscaling=autoscaling)
-                )
-            )
-            for side in (old, new)
-        ]
+        cases = [_require_scenario(resolve_case(side, loading)) for side in (old, new)]
     cases[1] = apply_changes(cases[1], changes, variables, strict=strict)
     _reject_dropped_objects(*cases)
     horizons_s = cases[0].scenario.horizon_s, cases[1].scenario.horizon_s
@@ -269,21 +264,16 @@ def _simulate_pair(
     """
     sides = [run_and_measure(case.with_seed(seed), measures, excluded) for case in cases]
     old_placement = workloads_by_node(sides[0].run.start.state)
-    results = []
-    for side in sides:
-        observations = dict(zip(measures, side.observations, strict=True))
-        result = _collect_metrics(side.run, observations, measure_exposure(side.run, old_placement))
-        results.append(result._replace(gaps=side.gaps))
-    return results
+    return [_collect_metrics(side, measures, old_placement) for side in sides]
 
 
-def _collect_metrics(
-    run: LazyRun, observations: Mapping[StudyMetric, MetricValue], exposure: FaultExposure
-) -> _SideResult:
-    """Collect all metrics of *run*.
+def _collect_metrics(side: MeasuredRun, measures: Sequence[StudyMetric], placement: WorkloadsByNode) -> _SideResult:
+    """Collect all metrics of one *side*, and what its faults hit compared with the old *placement*.
 
     Raises ScenarioError for an expectation that matches nothing, like ``gxsim run``.
     """
+    run, observations = side.run, dict(zip(measures, side.observations, strict=True))
+    exposure = measure_exposure(run, placement)
     with run.case.located():
         for measure, observation in observations.items():
             if measure.unit == HOLDS and not observation.target_exists:
@@ -296,12 +286,8 @@ def _collect_metrics(
     metrics |= {metric: observation.value for metric, observation in observed.items() if observation.value is not None}
     objects = {(row.kind, row.object) for row in UPTIME.read(run)}
     objects |= {(WORKLOAD, row.workload) for row in WORKLOADS.read(run)}
-    return _SideResult(
-        metrics,
-        {metric: observation.remark for metric, observation in observed.items() if observation.remark},
-        objects,
-        exposure,
-    )
+    remarks = {metric: observation.remark for metric, observation in observed.items() if observation.remark}
+    return _SideResult(metrics, remarks, objects, exposure, side.gaps)
 
 
 def _metrics_with_permanent_failures(run: LazyRun) -> RunMetrics:

@@ -1,16 +1,16 @@
 """Resolve a Study on the user's machine: its input, points, metrics and seeds."""
 
 import shlex
-from collections.abc import Mapping, Sequence
-from contextlib import nullcontext
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass, replace
+from pathlib import Path
 from typing import Any
 
 from gxsim.analysis.inputs.input_summary import InputSummary
 from gxsim.analysis.runs.seeds import check_runs
 from gxsim.analysis.scenario.simulate import LazyRun
 from gxsim.commands.failures.availability.availability import Availability, availability
-from gxsim.commands.studies.sweep import study_file
 from gxsim.commands.studies.sweep.assumptions import build_assumption_study
 from gxsim.commands.studies.sweep.axes import ResolvedAxis, format_axis_value, resolve_axes
 from gxsim.commands.studies.sweep.designs import Design, build_design, max_point_count
@@ -25,17 +25,22 @@ from gxsim.commands.studies.sweep.metrics import (
     run_and_measure,
     summarize_start,
 )
-from gxsim.commands.studies.sweep.settings import MODEL, FieldSetting, with_settings
+from gxsim.commands.studies.sweep.settings import MODEL, FieldRef, FieldSetting, with_settings
 from gxsim.commands.studies.sweep.worker import PointLoader, reject_dropped_objects, start_remarks
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.state.rng_keys import get_draw_keys
 from gxsim.loader.case import Case, with_file_names
 from gxsim.loader.files.documents import Document
+from gxsim.loader.files.fields import as_list, read_fields
+from gxsim.loader.files.files import STDIN, stat_large_file
+from gxsim.loader.files.reader import read_documents
 from gxsim.loader.reading import ParsedInput, read_paths, with_referenced_files
 from gxsim.loader.scenario.inputs import Input
-from gxsim.loader.scenario.kinds import API_VERSION, attribute_errors_to
+from gxsim.loader.scenario.kinds import API_VERSION, CLUSTER, attribute_errors_to, collect_header_errors
 from gxsim.model.base.notes import ASSUMED, Note
+from gxsim.model.spec.expectation import REQUIRED_DATA_PLANE
 from gxsim.model.spec.study import KIND, MAX_RUNS, Study
+from gxsim.util.memory_files import LIVE_FILE, find_memory_file
 from gxsim.util.shell_command import command_words, format_variables
 
 DEFAULT_MAX_RUNS_PER_POINT = 320  # default limit per point if a precision is set
@@ -79,7 +84,9 @@ class StudyPlan:
 
     @property
     def name(self) -> str:
-        return study_file.study_name(self.document)
+        """The ``metadata.name`` of the Study, or else the stem of its file name."""
+        metadata = self.document.value.get("metadata")
+        return str((isinstance(metadata, dict) and metadata.get("name")) or Path(self.document.file).stem)
 
     @property
     def points(self) -> range:
@@ -155,28 +162,28 @@ def build_plan(
     if runs is not None:
         check_runs(runs)
     notes, not_varied = list[Note](), None
-    document, paths = study_file.find_study(paths, notes)
+    document, paths = _find_study(paths, notes)
     options = {"-f": paths, "--node-shape": node_shapes, "--set-var": format_variables(variables or {})}
     command = command_words(["sweep", document.file if document else "", "--strict" if strict else ""], options)
     loader = PointLoader(
         study_file=document.file if document else ASSUMED_FILE,
         node_shapes=(*node_shapes,),
         strict=strict,
-        data_planes=study_file.required_data_planes(document) if document else (),
+        data_planes=_required_data_planes(document) if document else (),
     )
     baseline = _load_baseline(
-        loader, _read_input(document, paths, variables), study_file.fixed_settings(document) if document else ()
+        loader, _read_input(document, paths, variables), _fixed_settings(document) if document else ()
     )
     baseline = replace(baseline, beginning=baseline.beginning.with_notes(notes))
     if document is None:
         document, not_varied = _assumption_study(baseline)
-        baseline = replace(baseline, settings=study_file.fixed_settings(document))
-    study, scenario = study_file.read_study(document), baseline.case.scenario
+        baseline = replace(baseline, settings=_fixed_settings(document))
+    study, scenario = _read_study(document), baseline.case.scenario
     services = {service.key for service in baseline.case.cluster.services if service.selector}
     defaults = default_metrics(scenario, has_services=bool(services - down_at_start(baseline.beginning)))
     dimensions = resolve_axes(study, document, baseline.case)
-    measures = study_file.read_metrics(study, document, defaults)
-    with study_file.at_field(document, "precision"):
+    measures = _read_metrics(study, document, defaults)
+    with _at_field(document, "precision"):
         precision = None if study.precision is None else Precision.parse(study.precision, measures[0].unit)
     runs = max(runs or study.runs, min(MIN_RUNS, study.max_runs or DEFAULT_MAX_RUNS_PER_POINT) if precision else 1)
     if (points := max_point_count(study, dimensions)) * runs > MAX_RUNS:
@@ -213,8 +220,8 @@ def _mark_varied_notes(start: InputSummary, dimensions: Sequence[ResolvedAxis]) 
 def _read_input(study: Document | None, paths: Sequence[Input], variables: Mapping[str, str] | None) -> ParsedInput:
     """Read the input that *study* names, followed by *paths*. Raises ScenarioError if a needed Scenario is missing."""
     with attribute_errors_to(study, "input") if study and not paths else nullcontext():
-        reading = read_paths([*(study_file.input_paths(study) if study else ()), *paths], variables)
-    if reading.scenario is None and not (study and study_file.is_yearly(study)):
+        reading = read_paths([*(_input_paths(study) if study else ()), *paths], variables)
+    if reading.scenario is None and not (study and _is_yearly(study)):
         problem = "the input has no Scenario; create one with gxsim init"
         raise study.error(("spec", "input"), problem) if study else ScenarioError(" ".join(reading.paths), problem)
     return reading
@@ -257,3 +264,84 @@ def _assumption_study(baseline: BaselineInput) -> tuple[Document, list[str]]:
         "metadata": {"name": f"{baseline.case.scenario.name}-assumptions"},
     }
     return Document(header | {"spec": spec}, ASSUMED_FILE), not_varied
+
+
+# ---- the Study file --------------------------------------------------------------------------------------------------
+
+
+def _find_study(paths: Sequence[Input], notes: list[Note]) -> tuple[Document | None, list[Input]]:
+    """Return the Study among the files *paths*, or None, and the other paths.
+
+    Notes on its file are added to *notes*.
+    """
+    for path in paths:
+        if (find_memory_file(path) and path != LIVE_FILE) or (Path(path).is_file() and not stat_large_file(path)):
+            file_notes = list[Note]()
+            documents = read_documents([path], notes=file_notes)
+            if study := next((document for document in documents if document.kind == KIND and document.named), None):
+                if len(documents) > 1:
+                    raise study.error((), "a Study must be alone in its file; list the other documents under input")
+                notes += file_notes
+                return study, [other for other in paths if other != path]
+    return None, [*paths]
+
+
+def _read_study(document: Document) -> Study:
+    """Decode *document* as a Study. Raises ScenarioError."""
+    errors = collect_header_errors(document, KIND)
+    with errors:
+        study: Study = read_fields(Study, document, ("spec",))
+    errors.raise_if_any()
+    return study
+
+
+def _input_paths(document: Document) -> list[Input]:
+    """Return the inputs that the Study names, with paths resolved relative to its file. Raises ScenarioError."""
+    paths = list[Input]()
+    for name in as_list(_read_study(document).input):
+        path = Path(document.file).parent / name
+        is_name = name == STDIN or (name.partition("/")[0] == CLUSTER and not path.is_file())
+        paths.append(name if is_name and not path.exists() else path)
+    return paths
+
+
+def _fixed_settings(document: Document) -> list[FieldSetting]:
+    """Return the settings that the Study applies to all points. Raises ScenarioError."""
+    with _at_field(document, "set"):
+        return [FieldSetting(FieldRef.parse(text), value) for text, value in _read_study(document).set.items()]
+
+
+def _read_metrics(study: Study, document: Document, defaults: Sequence[StudyMetric]) -> list[StudyMetric]:
+    """Return the metrics that *study* names, or else *defaults*, with its goal applied to the first one.
+
+    Raises ScenarioError.
+    """
+    measures = dict[str, StudyMetric]()
+    for index, text in enumerate(study.measures):
+        with _at_field(document, "measures", index):
+            measures[text.strip()] = StudyMetric.parse(text)
+    first, *others = measures.values() or defaults
+    return [replace(first, is_higher_better=study.goal == "highest") if study.goal else first, *others]
+
+
+def _required_data_planes(document: Document) -> tuple[str, ...]:
+    """Return the data planes that the metrics of the Study read. Raises ScenarioError."""
+    study = _read_study(document)
+    metrics = _read_metrics(study, document, ()) if study.measures else []
+    names = {metric.expectation.measure for metric in metrics}
+    return tuple(dict.fromkeys(plane for name, plane in REQUIRED_DATA_PLANE.items() if name in names))
+
+
+def _is_yearly(document: Document) -> bool:
+    """Return True if all metrics of the Study are yearly downtimes, so that it needs no Scenario."""
+    study = _read_study(document)
+    return bool(study.measures) and all(measure.is_yearly for measure in _read_metrics(study, document, ()))
+
+
+@contextmanager
+def _at_field(document: Document, *path: str | int) -> Iterator[None]:
+    """Convert a ValueError to a ScenarioError that points at *path* in the spec of *document*."""
+    try:
+        yield
+    except ValueError as error:
+        raise document.error(("spec", *path), str(error)) from None

@@ -17,7 +17,7 @@ from gxsim.commands.studies.sweep.axes import format_axis_value
 from gxsim.commands.studies.sweep.designs import compared_points, compute_sensitivities
 from gxsim.commands.studies.sweep.exposure import describe_rare_fault, placement_notes
 from gxsim.commands.studies.sweep.intervals import estimate_mean, paired_difference, t_interval
-from gxsim.commands.studies.sweep.metrics import HOLDS, MetricValue
+from gxsim.commands.studies.sweep.metrics import HOLDS, DowntimeBasis, MetricValue
 from gxsim.commands.studies.sweep.plan import StudyPlan
 from gxsim.commands.studies.sweep.rounds import fault_exposures, metric_values, needs_more_runs
 from gxsim.commands.studies.sweep.tables import (
@@ -32,7 +32,6 @@ from gxsim.commands.studies.sweep.tables import (
     with_axes,
 )
 from gxsim.commands.studies.sweep.worker import RunOutcome
-from gxsim.commands.studies.sweep.yearly_downtime import DowntimeBasis
 from gxsim.model.base.table import Table, TableSchema
 from gxsim.model.spec.expectation import REQUIRED_DATA_PLANE
 from gxsim.util.units import listed
@@ -232,7 +231,8 @@ def _point_rows(plan: StudyPlan, outcomes: Outcomes) -> Iterator[Row]:
         }
         for index, measure in enumerate(plan.measures):
             values = metric_values(runs, index)
-            observations = sorted((outcome.observations[index] for outcome in runs if not outcome.error), key=_is_known)
+            observations = [outcome.observations[index] for outcome in runs if not outcome.error]
+            observations.sort(key=lambda observation: observation.value is not None)
             remarks = (*(outcome.error for outcome in runs), *map(_remark, observations), rarity)
             yield {
                 "point": point,
@@ -257,10 +257,6 @@ def _remark(observation: MetricValue) -> str:
         if observation.target_exists
         else "the measured object has no pods or is absent at this point"
     )
-
-
-def _is_known(observation: Sequence[Any]) -> bool:
-    return observation[0] is not None
 
 
 def _mean(outcomes: Sequence[RunOutcome], measure: int) -> float:

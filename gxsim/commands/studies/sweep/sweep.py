@@ -11,9 +11,8 @@ from gxsim.analysis.runs.parallel import use_workers
 from gxsim.commands.studies.sweep.fixes import find_fixes
 from gxsim.commands.studies.sweep.plan import StudyPlan, build_plan
 from gxsim.commands.studies.sweep.results import Sweep, build_result
-from gxsim.commands.studies.sweep.rounds import RunScheduler
+from gxsim.commands.studies.sweep.rounds import RunScheduler, TaskFactory
 from gxsim.commands.studies.sweep.store import RunStore
-from gxsim.commands.studies.sweep.tasks import TaskFactory
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.files.fields import as_list
 from gxsim.loader.files.in_memory import OneOrMoreDocuments, accepts_in_memory

@@ -20,9 +20,14 @@ from gxsim.commands.studies.sweep.exposure import (
     measure_exposure,
     nodes_by_workload,
 )
-from gxsim.commands.studies.sweep.metrics import MetricValue, StudyMetric, run_and_measure
+from gxsim.commands.studies.sweep.metrics import (
+    DowntimeBasis,
+    MetricValue,
+    StudyMetric,
+    availability_notes,
+    run_and_measure,
+)
 from gxsim.commands.studies.sweep.settings import FieldSetting, added_node_shapes, with_settings
-from gxsim.commands.studies.sweep.yearly_downtime import DowntimeBasis, availability_notes
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case, build_case, with_file_names
 from gxsim.loader.files.bundled_files import FileBundle, use_bundle

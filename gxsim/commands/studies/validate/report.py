@@ -159,8 +159,7 @@ def _differences_table(pods: Sequence[ComparedPodRow]) -> Grid:
     rows = []
     for (workload, predicted, actual, why), group in groups.items():
         name = _pod_name(group[0]) if len(group) == 1 else f"{workload} ({len(group)} pods)"
-        actual_cell = Cell(actual.text, actual.tone)
-        rows.append(row(name, predicted, actual_cell, why))
+        rows.append(row(name, predicted, actual, why))
     columns = (*POD_COLUMNS, Heading("Why", min_terminal_width=WIDE, keep_if_constant=True))
     return drop_constant_columns(Grid(name=COMPARED_PODS.name, title="Differences", columns=columns, rows=tuple(rows)))
 

@@ -16,7 +16,7 @@ from gxsim.commands.failures.availability.formatting import format_downtime
 from gxsim.commands.failures.availability.rates import DEFAULT_RATES, TARGETS, resolve_rates
 from gxsim.commands.failures.availability.replay import scenario_for_cut_set
 from gxsim.commands.report.render import render
-from gxsim.commands.studies.audit.measures.long_run import measure_recovery_time
+from gxsim.commands.studies.audit.measures.recovery import measure_recovery_time
 from gxsim.commands.studies.audit.subject import AuditSubject
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import load_case

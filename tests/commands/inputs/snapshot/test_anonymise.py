@@ -130,7 +130,7 @@ def kept():
 
 def test_nothing_of_its_owner_is_left():
     result = anonymise_snapshot(OBJECTS, SnapshotHeader(context=f"admin@{OWN}", namespace=f"{OWN}-hr"))
-    text = json.dumps([result.objects, result.origin.context, result.origin.namespace])
+    text = json.dumps([result.objects, result.header.context, result.header.namespace])
     assert OWN not in text.lower()
     assert "192.0.2" not in text
     assert "secret" not in text.replace('"secret":', "")  # the source of a volume
@@ -203,7 +203,7 @@ def test_replacements_sort_as_the_names_do_whatever_came_before():
 def test_names_in_any_alphabet_are_replaced():
     assert re.fullmatch(
         r"[a-z0-9 ]+",
-        anonymise_snapshot([], SnapshotHeader(context="Прод-Ромашка 云创科技 zörg")).origin.context.replace("-", ""),
+        anonymise_snapshot([], SnapshotHeader(context="Прод-Ромашка 云创科技 zörg")).header.context.replace("-", ""),
     )
 
 

@@ -91,7 +91,7 @@ def test_saved_accounts_tell_tokens_and_missing_accounts(serve: Serve, tmp_path:
     objects, origin = listed()
     if is_anonymised:
         shared = anonymise_snapshot(objects, origin)
-        objects, origin = shared.objects, shared.origin
+        objects, origin = shared.objects, shared.header
     write_file(objects, origin, tmp_path / "cluster.json")
     cluster = gxsim.load(tmp_path / "cluster.json").cluster
     (account,) = (obj for obj, _ in cluster.access_objects)
@@ -507,7 +507,7 @@ def test_a_failing_optional_kind_is_skipped_after_bounded_retries(serve: Serve) 
     assert (names(objects, "Pod"), origin.not_listed) == (PODS, {"Event": LIST_FAILED})
     assert server.requests["/api/v1/events"] == 3
     assert "apps/v1" in origin.api_versions
-    assert anonymise_snapshot([], origin).origin.api_versions == ()
+    assert anonymise_snapshot([], origin).header.api_versions == ()
 
 
 @pytest.mark.slow

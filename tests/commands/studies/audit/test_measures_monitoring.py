@@ -5,9 +5,9 @@ import math
 import pytest
 
 from gxsim.analysis.inputs.load_options import LoadOptions
+from gxsim.commands.studies.audit.judging import is_same_text
 from gxsim.commands.studies.audit.registry import MEASURES
 from gxsim.commands.studies.audit.subject import AuditSubject
-from gxsim.commands.studies.audit.verdicts import is_same_text
 
 WORKLOAD = """
 apiVersion: apps/v1

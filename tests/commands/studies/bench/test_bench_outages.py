@@ -10,7 +10,7 @@ import gxsim
 from gxsim.commands.report.render import render
 from gxsim.commands.studies.bench.bench import run_suite
 from gxsim.commands.studies.bench.bench_baseline import read_baseline, write_baseline
-from gxsim.commands.studies.bench.bench_outages import list_worse_outages
+from gxsim.commands.studies.bench.bench_measurement import list_worse_outages
 from tests.support import builders as k8s
 
 NODES = [k8s.node(name, cpu=cpu) for name, cpu in zip("abc", "248", strict=True)]

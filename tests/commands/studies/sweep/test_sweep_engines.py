@@ -11,8 +11,8 @@ import pytest
 
 import gxsim
 from gxsim.analysis.runs import parallel
+from gxsim.commands.studies.sweep.rounds import TaskFactory
 from gxsim.commands.studies.sweep.store import RunStore
-from gxsim.commands.studies.sweep.tasks import TaskFactory
 from gxsim.commands.studies.sweep.worker import KILLED, RunOutcome
 from tests.support.dask_cluster import local_dask_cluster
 from tests.support.studies import GRACE, REPLICAS, scenario, study

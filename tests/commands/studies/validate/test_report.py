@@ -8,7 +8,7 @@ import pytest
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.commands.report.render import render
-from gxsim.commands.studies.validate.conformance import Agreement, Disagreement, FamilyAgreement
+from gxsim.commands.studies.validate.conformance import Agreement, DisagreementRow, FamilyAgreement
 from tests.support.answers import assert_transcript, grid_rows, screen
 from tests.support.builders import write_list
 from tests.support.paths import TESTS
@@ -21,7 +21,9 @@ ALMOST = FamilyAgreement(
     recordings=3,
     checks=50_000,
     agreed=49_999,
-    worst=(Disagreement(recording="gates-00.json.gz", check="step 7", detail="chose a, recorded b"),),
+    worst=(
+        DisagreementRow(family="scheduler", recording="gates-00.json.gz", check="step 7", detail="chose a, recorded b"),
+    ),
 )
 
 

@@ -219,7 +219,7 @@ def test_an_anonymised_snapshot_gives_the_same_answers_under_the_new_names():
     shared = anonymise_snapshot(WITH_ROLES, origin)
     before, after = (
         gxsim.load(saved(WITH_ROLES, origin)),
-        gxsim.load(saved(shared.objects, shared.origin, "shared.json")),
+        gxsim.load(saved(shared.objects, shared.header, "shared.json")),
     )
     assert "acme" not in Path("shared.json").read_text()
     new = shared.replacements

@@ -1,4 +1,4 @@
-"""Implement ``gxsim.init``: write a starter Model and Scenario, and JSON Schemas for editors."""
+"""Implement ``gxsim.init``: write a starter Model and Scenario with JSON Schemas, or copy the bundled examples."""
 
 import os
 from collections.abc import Iterable, Mapping, Sequence
@@ -28,13 +28,17 @@ from gxsim.loader.files.files import STDIN
 from gxsim.loader.files.in_memory import expand_home
 from gxsim.loader.scenario.bases import ScenarioLayer, has_manifests, load_layers
 from gxsim.loader.scenario.inputs import SCHEDULER, InputDocuments, resolve_input_path
-from gxsim.loader.scenario.kinds import bundled_name
+from gxsim.loader.scenario.kinds import bundled_folder, bundled_name
 from gxsim.loader.scenario.scenario_files import FIELDS
 from gxsim.model.base.notes import Note, NoteCode
 from gxsim.simulation.dependencies.graph import EXTERNAL
 from gxsim.util.atomic_write import check_folder, check_not_input, write_files
 
 NEEDS_FILE = "a Scenario refers to its input by path; save this input to a file first"
+
+EXAMPLES = "gxsim-examples"
+# A wheel has these files at the same place beside the bundled scenarios as a checkout (see pyproject.toml).
+EXAMPLE_PATTERNS = ("docs/example*/*.*", "notebooks/*.ipynb")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -116,7 +120,7 @@ def init(
             raise ScenarioError(str(path), NEEDS_FILE)
     check_folder(folder / SCHEMAS, folder)
     schemas = {folder / SCHEMAS / name: content for name, content in _stored_schemas().items()}
-    check_no_overwrite({folder / MODEL: None, folder / SCENARIO: None, **schemas}, force=force)
+    _check_no_overwrite({folder / MODEL: None, folder / SCENARIO: None, **schemas}, force=force)
     case = resolve_case(given, LoadOptions(node_shapes, scheduler, variables, strict=strict))
     if not case.objects:
         raise ScenarioError(" ".join(map(str, given)), "the input has no objects; pass a snapshot or manifests")
@@ -138,7 +142,7 @@ def init(
     scenario = _content(scenario_lines(subjects, files, ["gxsim", "run", SCENARIO, *options]))
     has_suite = case.suites or os.path.lexists(folder / SUITE)
     suite = {} if has_suite else {folder / SUITE: _content(suite_lines(subjects))}
-    write_with_folders({folder / MODEL: model, folder / SCENARIO: scenario, **suite, **schemas}, folder)
+    _write_with_folders({folder / MODEL: model, folder / SCENARIO: scenario, **suite, **schemas}, folder)
     settings = (document.file for document in (*case.own_documents, *inputs.needs) if document.kind != "Placement")
     replaced = {os.path.realpath(target) for target in targets}
     return Starter(
@@ -159,7 +163,7 @@ def _stored_schemas() -> dict[str, bytes]:
     return dict(sorted((file.name, file.read_bytes()) for file in files if file.name.endswith(".json")))
 
 
-def check_no_overwrite(contents: Mapping[Path, bytes | None], *, force: bool) -> None:
+def _check_no_overwrite(contents: Mapping[Path, bytes | None], *, force: bool) -> None:
     """Raise ScenarioError if writing *contents* would overwrite something different without *force*."""
     for path, content in contents.items():
         if path.exists() and not path.is_file():
@@ -244,7 +248,7 @@ def _content(lines: Iterable[str]) -> bytes:
     return "".join(f"{line}\n" for line in lines).encode(errors="backslashreplace")
 
 
-def write_with_folders(contents: Mapping[Path, bytes], folder: Path) -> None:
+def _write_with_folders(contents: Mapping[Path, bytes], folder: Path) -> None:
     """Write all *contents* or none, and create their folders. Raises ScenarioError for *folder*."""
     try:
         for path in contents:
@@ -252,3 +256,15 @@ def write_with_folders(contents: Mapping[Path, bytes], folder: Path) -> None:
         write_files({path: [content] for path, content in contents.items()})
     except OSError as error:
         raise ScenarioError(str(folder), f"cannot be written: {error.strerror}") from None
+
+
+def write_examples(out: Path, *, force: bool = False) -> Path:
+    """Write the examples to a folder in *out*, and return it. A file that was edited is replaced only with *force*."""
+    folder = out / EXAMPLES
+    contents = {}
+    for pattern in EXAMPLE_PATTERNS:
+        for file in sorted(bundled_folder().parent.glob(pattern)):
+            contents[folder / file.parent.name / file.name] = file.read_bytes()
+    _check_no_overwrite(contents, force=force)
+    _write_with_folders(contents, folder)
+    return folder

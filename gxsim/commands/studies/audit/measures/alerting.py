@@ -13,6 +13,7 @@ from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.analysis.scenario.alert_runs import AlertRuns
 from gxsim.commands.studies.audit.measure import Measurement, MeasureSpec, not_measured
 from gxsim.commands.studies.audit.measures.monitoring import WITHOUT_RULES, find_alert_rule, read_monitoring
+from gxsim.commands.studies.audit.measures.selection import check_word
 from gxsim.commands.studies.audit.quantities import DURATION, NAMES, TRUTH
 from gxsim.commands.studies.audit.subject import AuditSubject
 from gxsim.loader.files.fields import suggest_name
@@ -36,7 +37,6 @@ class AlertOutcome(NamedTuple):
 
     rule: AlertRuleRow
     alerts: list[AlertRow]
-    command: str
 
 
 def _alert_runs(subject: AuditSubject) -> AlertRuns:
@@ -60,8 +60,7 @@ def _build_faults(runs: AlertRuns, failure: str) -> tuple[Fault, ...]:
         )
         return (fill,)
     known = {standard.title: standard for standard in standard_failures(state)}
-    if failure not in known:
-        raise ValueError(f"unknown failure {failure!r}; {suggest_name(failure, known)}")
+    check_word(failure, known, "failure")
     return standard_faults(state, known[failure])
 
 
@@ -89,7 +88,7 @@ def _measure_alert(
     if rule.verdict == UNKNOWN:
         return not_measured(f"{alert}: {rule.why}.", lacking="series that gxsim does not simulate", command=command)
     alerts = [row for row in ALERTS.read(tables) if row.alert == alert and row.failure]
-    return replace(measure(AlertOutcome(rule, alerts, command), failure), read_from=(written.source,))
+    return replace(measure(AlertOutcome(rule, alerts), failure), command=command, read_from=(written.source,))
 
 
 def _describe_firing(outcome: AlertOutcome, failure: str) -> str:
@@ -103,13 +102,13 @@ def _describe_firing(outcome: AlertOutcome, failure: str) -> str:
 
 def _measure_fires(outcome: AlertOutcome, failure: str) -> Measurement:
     """Measure whether the alert fires during *failure*."""
-    return Measurement(value=bool(outcome.alerts), evidence=_describe_firing(outcome, failure), command=outcome.command)
+    return Measurement(value=bool(outcome.alerts), evidence=_describe_firing(outcome, failure))
 
 
 def _measure_firing_delay(outcome: AlertOutcome, failure: str) -> Measurement:
     """Measure the time from *failure* until the alert fires, which is infinite if it never does."""
     after_s = outcome.rule.least_after_s if outcome.alerts else math.inf
-    return Measurement(value=after_s, evidence=_describe_firing(outcome, failure), command=outcome.command)
+    return Measurement(value=after_s, evidence=_describe_firing(outcome, failure))
 
 
 def _measure_receivers(outcome: AlertOutcome, failure: str) -> Measurement:
@@ -120,27 +119,26 @@ def _measure_receivers(outcome: AlertOutcome, failure: str) -> Measurement:
         return Measurement(
             value=None if is_unknown else frozenset(),
             evidence=why or _describe_firing(outcome, failure),
-            command=outcome.command,
             depends_on="the Alertmanager, which the input does not show" if is_unknown else "",
         )
     first = min(sent, key=lambda row: row.notified_after_s or 0.0)
     after = human_duration(first.notified_after_s or 0.0)
     evidence = f"{first.receiver} is notified of {first.alert} {after} after {failure}."
-    return Measurement(value=frozenset(row.receiver for row in sent), evidence=evidence, command=outcome.command)
+    return Measurement(value=frozenset(row.receiver for row in sent), evidence=evidence)
 
 
 def _measure_false_alarm(outcome: AlertOutcome, _: str) -> Measurement:
     """Measure whether the alert fires in the baseline."""
     is_false_alarm = outcome.rule.verdict == WITHOUT_NEED
     why = outcome.rule.why if is_false_alarm else "it does not fire without a failure"
-    return Measurement(value=is_false_alarm, evidence=f"I{why[1:]}.", command=outcome.command)
+    return Measurement(value=is_false_alarm, evidence=f"I{why[1:]}.")
 
 
 def _measure_rule_defect(outcome: AlertOutcome, _: str) -> Measurement:
     """Measure whether the alert's rule has a known defect."""
     problem = outcome.rule.problem
     evidence = f"{outcome.rule.alert}: {problem or 'no known defect'}."
-    return Measurement(value=bool(problem), evidence=evidence, command=outcome.command)
+    return Measurement(value=bool(problem), evidence=evidence)
 
 
 def _measure_scraped(subject: AuditSubject, metric: str) -> Measurement:

@@ -8,18 +8,13 @@ import math
 from collections import Counter, defaultdict
 from collections.abc import Mapping
 from dataclasses import replace
+from itertools import combinations
 
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.analysis.runs.runner import CompletedRun, RunSpec, simulate_failures
 from gxsim.analysis.scenario.request_model import complete_request_model
-from gxsim.commands.studies.audit.baseline_run import (
-    BASELINE_S,
-    NO_NETWORK,
-    describe_assumed_delays,
-    simulate_baseline,
-    with_minimum_delays,
-)
 from gxsim.commands.studies.audit.measure import Measurement, MeasureSpec, Range, is_assumed, not_measured
 from gxsim.commands.studies.audit.quantities import DURATION, format_number
 from gxsim.commands.studies.audit.source_lines import entry_lines, model_lines
@@ -27,7 +22,7 @@ from gxsim.commands.studies.audit.subject import AuditSubject
 from gxsim.loader.case import Case
 from gxsim.loader.files.fields import suggest_name
 from gxsim.model.spec.call_tree import Call
-from gxsim.model.spec.model import Model
+from gxsim.model.spec.model import Model, Network
 from gxsim.model.spec.request_paths import Station
 from gxsim.simulation.dependencies.delays import node_delays
 from gxsim.simulation.dependencies.graph import service_vertex
@@ -42,7 +37,11 @@ REQUESTS_PER_RUN = 30_000  # per run; chosen to give a mean within a few percent
 SAMPLED_BOUND_FACTOR = 0.9  # fraction of a sampled minimum that counts as a bound; chosen as several standard errors
 INSTANT_S = 1e-9
 MEAN, P99 = "mean", "p99"
+NO_NETWORK = "the delays between nodes (network of a Model)"
 WITHOUT_NETWORK = not_measured("No Model gives the locations of the nodes or their delays.", lacking=NO_NETWORK)
+
+BASELINE_S = 600.0  # chosen: long enough for quantiles at a few writes per second
+CABLES = "the length of the cables"
 
 
 def look_up[T](name: str, known: Mapping[str, T], kind: str) -> T:
@@ -60,6 +59,26 @@ def format_ms(time_s: float) -> str:
 def lower_bound_range(least_s: float, value_s: float | None) -> Range | None:
     """Return the range (*least_s*, inf), or None if the Model's own *value_s* is below *least_s*."""
     return (least_s, math.inf) if value_s is None or least_s <= value_s else None
+
+
+def simulate_baseline(subject: AuditSubject) -> CompletedRun:
+    """Simulate the cluster for ``BASELINE_S`` without the faults of its Scenario. Call it through ``cached``."""
+    with subject.case.located():
+        return next(simulate_failures(subject.case, (), [RunSpec(faults=(), horizon_s=BASELINE_S)], every_job=True))
+
+
+def describe_assumed_delays(network: Network) -> str:
+    """Describe what is assumed about the delays between nodes. Return "" if the Model has values for all."""
+    links = network.links if network.delays == "links" else ()
+    linked = {frozenset(link.between) for link in links}
+    if any(frozenset((first.name, second.name)) not in linked for first, second in combinations(network.regions, 2)):
+        return CABLES
+    return "the assumed delays" if is_assumed(network.source, *(link.source for link in links)) else ""
+
+
+def with_minimum_delays(network: Network) -> Network:
+    """Return *network* with the lowest possible delays: fiber along the great circle, and none within a region."""
+    return replace(network, delays="distance", route_factor=1.0, same_node_delay_s=0.0, same_region_delay_s=0.0)
 
 
 # ---- between nodes --------------------------------------------------------------------------------------------------

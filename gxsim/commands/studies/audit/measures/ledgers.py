@@ -8,16 +8,18 @@ from numpy.typing import NDArray
 
 from gxsim.analysis.scenario.channels import build_channels
 from gxsim.analysis.scenario.data_plane import simulate_consensus
-from gxsim.commands.studies.audit.baseline_run import BASELINE_S, describe_assumed_delays, with_minimum_delays
 from gxsim.commands.studies.audit.measure import Measurement, MeasureSpec, is_assumed, not_measured
 from gxsim.commands.studies.audit.measures.latency import (
+    BASELINE_S,
     INSTANT_S,
     P99,
     SAMPLED_BOUND_FACTOR,
     baseline_health,
+    describe_assumed_delays,
     format_ms,
     look_up,
     lower_bound_range,
+    with_minimum_delays,
 )
 from gxsim.commands.studies.audit.quantities import DURATION
 from gxsim.commands.studies.audit.source_lines import entry_lines

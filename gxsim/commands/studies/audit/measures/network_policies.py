@@ -1,7 +1,6 @@
 """Measures of the connections that NetworkPolicies allow."""
 
 from collections.abc import Callable, Sequence
-from fnmatch import fnmatchcase
 from functools import partial
 from itertools import product
 
@@ -12,12 +11,12 @@ from gxsim.analysis.connectivity.expected_connections import match_peers, pairs_
 from gxsim.analysis.connectivity.open_ports import ConnectionEvaluator, combine_pods
 from gxsim.analysis.connectivity.peers import ConnectionPeer, ConnectionPeers
 from gxsim.commands.studies.audit.measure import Measurement, MeasureSpec, not_measured
+from gxsim.commands.studies.audit.measures.selection import match_patterns
 from gxsim.commands.studies.audit.quantities import NAMES, TRUTH
 from gxsim.commands.studies.audit.subject import AuditSubject
 from gxsim.errors import ScenarioError
 from gxsim.kube.netpol.connections import PortSet
 from gxsim.kube.netpol.peers import NetworkPeer
-from gxsim.loader.files.fields import suggest_name
 from gxsim.loader.source_locations import SourceLocations
 from gxsim.model.base.notes import UNKNOWN
 from gxsim.model.k8s.network_policy import EGRESS, INGRESS
@@ -112,11 +111,7 @@ def _port_names(ports: PortSet) -> frozenset[str]:
 def _measure_default_deny(subject: AuditSubject, patterns: str) -> Measurement:
     """Measure whether policies isolate ingress and egress of an unlabeled pod in each matching namespace."""
     connections = subject.cached(_connections)
-    known, namespaces = connections.parties.namespaces, dict[str, None]()
-    for pattern in patterns.split() or [""]:
-        if not (matches := [name for name in known if fnmatchcase(name, pattern)]):
-            raise ValueError(f"no namespace with a workload matches {pattern!r}; {suggest_name(pattern, known)}")
-        namespaces |= dict.fromkeys(matches)
+    namespaces = match_patterns(patterns, connections.parties.namespaces, "namespace with a workload")
     pods = [ConnectionPeer(Vertex(POD, name, ""), (NetworkPeer(namespace=name),)) for name in namespaces]
     if lacks_policies(subject.case.cluster, pods):
         return WITHOUT_POLICIES
@@ -124,8 +119,8 @@ def _measure_default_deny(subject: AuditSubject, patterns: str) -> Measurement:
     if unrestricted := [name for name, closed in zip(namespaces, is_closed, strict=True) if not closed]:
         evidence = f"In {listed(unrestricted)}, ingress or egress of an unlabeled pod is unrestricted."
     else:
-        evidence = f"In {listed([*namespaces])}, policies restrict ingress and egress even for an unlabeled pod."
-    command = subject.command("reach", "-n", (unrestricted or [*namespaces])[0])
+        evidence = f"In {listed(namespaces)}, policies restrict ingress and egress even for an unlabeled pod."
+    command = subject.command("reach", "-n", (unrestricted or namespaces)[0])
     return Measurement(value=not unrestricted, evidence=evidence, command=command)
 
 

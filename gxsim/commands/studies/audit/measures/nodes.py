@@ -15,7 +15,7 @@ from gxsim.commands.studies.audit.measures.selection import (
     matching_pods,
     qualify_if_partial_snapshot,
     require_node_names,
-    require_node_rows,
+    require_nodes,
     sum_on_nodes,
 )
 from gxsim.commands.studies.audit.quantities import BYTES, NUMBER, SHARE, TEXT
@@ -52,7 +52,7 @@ def _measure_capacity(
 
     With *is_per_object*, the value is the range from the smallest to the largest node. Otherwise it is the sum.
     """
-    nodes = [subject.placed.state.nodes[row] for row in require_node_rows(subject, patterns)]
+    nodes = require_nodes(subject, patterns)
     sizes = {
         node.name: (node.capacity or node.allocatable).get(resource.name, 0) / resource.scale
         for node in nodes
@@ -104,8 +104,7 @@ def _measure_version(subject: AuditSubject, software: str, numbers: str = "") ->
 
 def _measure_headroom(resource: MeasuredResource, subject: AuditSubject, patterns: str = "*") -> Measurement:
     """Measure the fraction of the allocatable *resource* of the matching Ready nodes that no pod requests."""
-    names, pods = require_node_names(subject, patterns), matching_pods(subject, "*")
-    ready = [node for node in subject.placed.state.nodes if node.name in names and node.ready]
+    ready, pods = [node for node in require_nodes(subject, patterns) if node.ready], matching_pods(subject, "*")
     if lacking := [node.name for node in ready if has_made_up_size(node)]:
         return not_measured(f"The input has no size for {listed(lacking, 2)}.", lacking="status.capacity of the nodes")
     allocatable = sorted(node.allocatable.get(resource.name, 0) / resource.scale for node in ready)

@@ -38,10 +38,6 @@ def _assumed_placement_source(subject: AuditSubject, pods: Sequence[DesiredPod])
     return listed(sorted({placement_source(subject, pod) for pod in pods if pod.node} - {BY_INPUT, BY_RULE}) or [""])
 
 
-def _explain_command(subject: AuditSubject, pod: DesiredPod) -> str:
-    return subject.command("explain", pod.workload) if pod.node else ""
-
-
 def _measure_nodes(subject: AuditSubject, patterns: str) -> Measurement:
     """Measure the nodes on which the pods of the matching workloads run."""
     pods = require_pods(subject, patterns)
@@ -75,7 +71,8 @@ def _measure_affinity_nodes(
         evidence += " over any other allowed node." if node_mask is _strictly_preferred_nodes else "."
     else:
         evidence += f"; {sum(pod.node in names for pod in pods)} run there."
-    return Measurement(value=names, evidence=evidence, command=_explain_command(subject, pods[0]))
+    command = subject.command("explain", pods[0].workload) if pods[0].node else ""
+    return Measurement(value=names, evidence=evidence, command=command)
 
 
 def _has_anti_affinity_to(subject: AuditSubject, template: PodTemplate, other: PodTemplate) -> bool:

@@ -54,8 +54,7 @@ def _measure_accounts_with(
     if all_accounts.value is None:
         return all_accounts
     if not all_accounts.value:
-        known = [account.key for account in known_accounts(subject.case.cluster)]
-        raise ValueError(f"no account matches {patterns!r}; {suggest_name(patterns, known)}")
+        raise ValueError(all_accounts.unmatched)
     if missing := permissions.missing:
         return not_measured(f"The snapshot lacks the kinds {listed(missing)}.", lacking="the roles and bindings")
     accounts = sorted(account for account in known_accounts(subject.case.cluster) if _matches(account.key, patterns))

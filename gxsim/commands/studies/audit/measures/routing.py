@@ -2,9 +2,8 @@
 
 import math
 
-from gxsim.commands.studies.audit.baseline_run import simulate_baseline
 from gxsim.commands.studies.audit.measure import Measurement, MeasureSpec, is_assumed, not_measured
-from gxsim.commands.studies.audit.measures.latency import baseline_health, format_ms, look_up
+from gxsim.commands.studies.audit.measures.latency import baseline_health, format_ms, look_up, simulate_baseline
 from gxsim.commands.studies.audit.quantities import NUMBER, RATE, TEXT
 from gxsim.commands.studies.audit.source_lines import entry_lines, object_lines
 from gxsim.commands.studies.audit.subject import AuditSubject

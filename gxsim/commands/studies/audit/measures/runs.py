@@ -1,7 +1,7 @@
 """Expose the metrics of Scenario expectations as measures, read from simulated runs."""
 
 import math
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from fnmatch import fnmatchcase
 from functools import partial
@@ -9,20 +9,23 @@ from functools import partial
 from gxsim.analysis.scenario.expectations import ExpectationResult, evaluate_expectations
 from gxsim.analysis.scenario.result import Result
 from gxsim.analysis.scenario.simulate import simulate
-from gxsim.commands.studies.audit.measure import Measurement, MeasureSpec, not_measured
+from gxsim.commands.studies.audit.measure import Measurement, MeasureSpec, is_assumed, not_measured
 from gxsim.commands.studies.audit.measures.selection import (
     BY_SCHEDULER,
+    DesiredPod,
     matching_pods,
     placement_source,
     qualify_if_pending,
 )
-from gxsim.commands.studies.audit.measures.startup_times import qualify_by_startup_time
 from gxsim.commands.studies.audit.quantities import DURATION, NUMBER, SHARE, TEXT
 from gxsim.commands.studies.audit.subject import AuditSubject
 from gxsim.errors import ExpectationError
+from gxsim.kube.kubelet.pod_timing import PodLifecycles
+from gxsim.kube.kubelet.start_evidence import StartEvidence, find_start_evidence
+from gxsim.kube.state import pod_top_owner
 from gxsim.model.spec import expectation
 from gxsim.simulation.results.pods import PODS
-from gxsim.util.units import human_duration
+from gxsim.util.units import human_duration, listed
 
 _KINDS = {"word": TEXT, "duration": DURATION, "delay": DURATION, "count": NUMBER, "percent": SHARE}
 SEEDS = 3  # runs per Scenario, to cover random probe phases and scheduler ties; chosen
@@ -174,6 +177,31 @@ def _describe_uncertainty(verdict: ExpectationResult) -> str:
         more = f" and {len(others)} more" if others else ""
         return f"the inferred dependencies of {first}{more}"
     return f"the scenario ({verdict.why_unknown})" if verdict.why_unknown else ""
+
+
+def qualify_by_startup_time(subject: AuditSubject, workloads: Iterable[str], measured: Measurement) -> Measurement:
+    """Reduce the recovery time *measured* to a lower bound if any of *workloads* has an assumed startup time."""
+    value = measured.value
+    assert isinstance(value, float | int | tuple)
+    low_s, high_s = value if isinstance(value, tuple) else (value, value)
+    pods = (next((pod for pod in matching_pods(subject, name) if pod.node), None) for name in dict.fromkeys(workloads))
+    assumed_s = {
+        pod.workload: time_s for pod in pods if pod and (time_s := _assumed_startup_s(subject, pod)) is not None
+    }
+    if measured.depends_on or not (assumed_s and 0 < high_s < math.inf):
+        return measured
+    open_input = f"how long {listed([*assumed_s], 2)} takes to start, which is not measured (podTimings)"
+    return replace(measured, depends_on=open_input, bounds=(max(low_s - max(assumed_s.values()), 0.0), math.inf))
+
+
+def _assumed_startup_s(subject: AuditSubject, pod: DesiredPod) -> float | None:
+    """Return the startup time that is assumed for *pod*, or None if a snapshot or a measured Model value gives it."""
+    model, state = subject.case.model, subject.placed.state
+    timings = PodLifecycles(model.kubelet, model.pod_timings)
+    evidence = find_start_evidence(state, timings, pod_top_owner(state, pod.row), pod.template)
+    if evidence is StartEvidence.CONFIGURED and is_assumed(timings.source_of(pod.template)):
+        return timings.configured_ready_s(pod.template)
+    return None if evidence.is_known else 0.0
 
 
 MEASURES = {

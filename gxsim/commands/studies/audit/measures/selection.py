@@ -19,7 +19,6 @@ from gxsim.kube.scheduler.plugins.node_affinity import required_nodes, sum_prefe
 from gxsim.kube.state import (
     NO_OWNER,
     ORIGIN_SNAPSHOT,
-    PENDING,
     ClusterState,
     pod_top_owners,
     pod_workload_key,
@@ -27,6 +26,7 @@ from gxsim.kube.state import (
 )
 from gxsim.loader.files.fields import suggest_name
 from gxsim.model.k8s.cluster import SCALABLE_KINDS
+from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.util.units import listed
 
@@ -72,14 +72,8 @@ def _pods_by_workload(subject: AuditSubject) -> dict[str, list[DesiredPod]]:
     """Group all desired pods by workload, including the replicas that were never created."""
     state, pods = subject.placed.state, dict[str, list[DesiredPod]]()
     for row in np.flatnonzero(state.pod_active).tolist():
-        node = "" if state.pod_node[row] == PENDING else state.nodes[state.pod_node[row]].name
-        pod = DesiredPod(
-            pod_workload_key(state, row),
-            pod_workload_kind(state, row),
-            state.template_of(row),
-            row,
-            node,
-        )
+        node = state.node_name(int(state.pod_node[row]))
+        pod = DesiredPod(pod_workload_key(state, row), pod_workload_kind(state, row), state.template_of(row), row, node)
         pods.setdefault(pod.workload, []).append(pod)
     active = Counter(pod_top_owners(state)[state.pod_active].tolist())
     for row, owner in enumerate(state.owners):
@@ -135,25 +129,31 @@ def amount_lines(
     return container_lines(subject, (pod.workload for pod in pods), "resources", counting, resource.name)
 
 
-def require_node_rows(subject: AuditSubject, patterns: str) -> list[int]:
-    """Return the rows of the nodes that match *patterns*. Raises ValueError if a pattern matches none."""
-    names, rows = [node.name for node in subject.placed.state.nodes], set[int]()
+def match_patterns(patterns: str, known: Collection[str], noun: str) -> list[str]:
+    """Return the *known* names that match *patterns*. Raises ValueError if a pattern matches none."""
+    names = list[str]()
     for pattern in patterns.split() or [""]:
-        if not (matches := {row for row, name in enumerate(names) if fnmatchcase(name, pattern)}):
-            raise ValueError(f"no node matches {pattern!r}; {suggest_name(pattern, names)}")
-        rows |= matches
-    return sorted(rows)
+        if not (matches := [name for name in known if fnmatchcase(name, pattern)]):
+            raise ValueError(f"no {noun} matches {pattern!r}; {suggest_name(pattern, known)}")
+        names += matches
+    return list(dict.fromkeys(names))
+
+
+def require_nodes(subject: AuditSubject, patterns: str) -> list[Node]:
+    """Return the nodes that match *patterns*. Raises ValueError if a pattern matches none."""
+    names = require_node_names(subject, patterns)
+    return [node for node in subject.placed.state.nodes if node.name in names]
 
 
 def require_node_names(subject: AuditSubject, patterns: str) -> frozenset[str]:
     """Return the names of the nodes that match *patterns*. Raises ValueError if a pattern matches none."""
-    return frozenset(subject.placed.state.nodes[row].name for row in require_node_rows(subject, patterns))
+    return frozenset(match_patterns(patterns, [node.name for node in subject.placed.state.nodes], "node"))
 
 
-def check_word(word: str, known: Collection[str]) -> None:
+def check_word(word: str, known: Collection[str], noun: str = "word") -> None:
     """Raise ValueError unless *word* is in *known*."""
     if word not in known:
-        raise ValueError(f"unknown word {word!r}; {suggest_name(word, known)}")
+        raise ValueError(f"unknown {noun} {word!r}; {suggest_name(word, known)}")
 
 
 def allowed_nodes(subject: AuditSubject, template: PodTemplate) -> NDArray[np.bool_]:

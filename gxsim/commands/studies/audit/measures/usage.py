@@ -17,7 +17,7 @@ from gxsim.commands.studies.audit.measures.selection import (
     check_word,
     matching_pods,
     qualify_if_partial_snapshot,
-    require_node_rows,
+    require_nodes,
     require_pods,
 )
 from gxsim.commands.studies.audit.quantities import SHARE, format_amount
@@ -97,7 +97,7 @@ def _measure_usage_of_requests(resource: MeasuredResource, subject: AuditSubject
 
 def _total_capacity(resource: MeasuredResource, subject: AuditSubject, patterns: str) -> float:
     """Return the total capacity of *resource* on the matching nodes, in the base unit; 0 if it is unknown."""
-    nodes = [subject.placed.state.nodes[row] for row in require_node_rows(subject, patterns)]
+    nodes = require_nodes(subject, patterns)
     if any(map(has_made_up_size, nodes)):
         return 0.0
     return sum((node.capacity or node.allocatable).get(resource.name, 0) for node in nodes) / resource.scale
@@ -105,7 +105,7 @@ def _total_capacity(resource: MeasuredResource, subject: AuditSubject, patterns:
 
 def _measure_node_usage(resource: MeasuredResource, subject: AuditSubject, patterns: str = "*") -> Measurement:
     """Measure the usage of *resource* on the matching nodes, including processes outside pods."""
-    case, nodes = subject.case, [subject.placed.state.nodes[row] for row in require_node_rows(subject, patterns)]
+    case, nodes = subject.case, require_nodes(subject, patterns)
     names = {node.name for node in nodes}
     pods = _pod_usages(subject, [pod for pod in matching_pods(subject, "*") if pod.node in names])
     hosts = [

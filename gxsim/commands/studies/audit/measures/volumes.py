@@ -53,10 +53,9 @@ def forecast_command(subject: AuditSubject) -> str:
 
 def _unknown_if_sizeless(pvcs: dict[str, RequestedPvc]) -> Measurement | None:
     """Return an unknown result if any of *pvcs* has no size, otherwise None."""
-    keys = sorted(key for key, pvc in pvcs.items() if not pvc.size_bytes)
-    return (
-        not_measured(f"The input has no size for {listed(keys, 2)}.", lacking="the sizes of the PVCs") if keys else None
-    )
+    if keys := sorted(key for key, pvc in pvcs.items() if not pvc.size_bytes):
+        return not_measured(f"The input has no size for {listed(keys, 2)}.", lacking="the sizes of the PVCs")
+    return None
 
 
 def _format_total(total_bytes: int) -> str:

@@ -10,9 +10,9 @@ from gxsim.analysis.base.fix_table import list_fixes, select_fixes
 from gxsim.commands.failures.run.report.screen import about_run
 from gxsim.commands.studies.audit.audit import Audit
 from gxsim.commands.studies.audit.fixes import find_worst_verdict, sort_claims
+from gxsim.commands.studies.audit.judging import CONTRADICTED, DEPENDS, HOLDS
 from gxsim.commands.studies.audit.record import NOT_RECORDED
 from gxsim.commands.studies.audit.tables import ASSERTIONS, CLAIMS, AssertionRow, ClaimRow, summarize_values
-from gxsim.commands.studies.audit.verdicts import CONTRADICTED, DEPENDS, HOLDS
 from gxsim.model.base.notes import ABOUT_SIMULATION
 from gxsim.report.common.answer import Answer
 from gxsim.report.common.block import Block, Foot, NextStep

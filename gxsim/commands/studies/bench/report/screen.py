@@ -23,7 +23,7 @@ from gxsim.report.common.answer import Answer, Detail, Essential, with_prefix
 from gxsim.report.common.block import Block, Foot
 from gxsim.report.common.caveats import describe_notes, input_gaps, input_grid
 from gxsim.report.common.document import tables_document, to_json_types
-from gxsim.report.common.gaps import GapText, build_gap_blocks, describe_gap, with_input_blocks
+from gxsim.report.common.gaps import build_gap_blocks, describe_gap, with_input_blocks
 from gxsim.report.common.input_summary import input_summary_document
 from gxsim.report.text.formatting import listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, row
@@ -81,7 +81,8 @@ def _headline(result: BenchResult, failures: Sequence[MetricComparison]) -> str:
     if result.harm is Verdict.UNKNOWN:
         return f"Case {result.undecided[0].case}: {result.undecided[0].figure} is undecided."
     if result.verdict is Verdict.UNKNOWN:
-        return _gap_texts(result)[0].problem
+        summaries = (case.beginning for case in result.measured if case.beginning is not None)
+        return next(describe_gap(gap, summary).problem for summary in summaries for gap in summary.gaps)
     if not failures:
         return f"No regression in {cases}."
     if worst := _find_headline_failure(result):
@@ -145,11 +146,6 @@ def _describe_hidden_pools(measured: Sequence[CaseMeasurement]) -> Iterator[str]
     for case in measured:
         for level in case.hidden_pools[:1]:
             yield with_prefix(f"Case {case.name}: ", describe_hidden_pool(level))
-
-
-def _gap_texts(result: BenchResult) -> list[GapText]:
-    summaries = (case.beginning for case in result.measured if case.beginning is not None)
-    return [describe_gap(gap, summary) for summary in summaries for gap in summary.gaps]
 
 
 def _describe_inputs(result: BenchResult) -> Foot:

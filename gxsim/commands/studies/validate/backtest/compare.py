@@ -245,11 +245,11 @@ class _PodComparer:
         new = defaultdict[PodSlot, list[int]](list)
         for pod_row in self.pair.new_pods:
             pod = self.pair.after.cluster.pods[pod_row]
-            slot = self.pair.slot_after(pod_row)
+            slot = self.pair.after.slot(pod_row)
             if pod.phase in TERMINAL_PHASES or pod.terminating or slot.kind in BATCH_KINDS:
                 why = self._workload_change(slot) or "created and terminated between the snapshots"
                 yield self._row(slot, observed_state(pod), verdict=OTHER_CAUSE, why=why, pod=pod.key)
-            elif self._created_s(pod_row) < self.runs.since_unix_s - EARLY_S and slot not in self._ended_slots:
+            elif self.pair.created_unix_s(pod_row) < self.runs.since_unix_s - EARLY_S and slot not in self._ended_slots:
                 yield self._unexpected_pod_row(pod_row)  # it predates the node changes
             else:
                 new[slot].append(pod_row)
@@ -259,12 +259,8 @@ class _PodComparer:
 
     def _existing_pod_row(self, row: int, pod: Pod) -> ComparedPodRow:
         """Build the row of a *pod* of the first snapshot, where it has the index *row*."""
-        actual, slot, twin = (
-            observed_state(self.pair.pods[row]),
-            self.pair.before.slot(row),
-            self._swapped_pods.get(row, row),
-        )
-        states = self.predicted.states[twin]
+        actual, slot = observed_state(self.pair.pods[row]), self.pair.before.slot(row)
+        states = self.predicted.states[self._swapped_pods.get(row, row)]
         if not pod.node_name:  # its node is the scheduler's choice
             states = Counter({state._replace(node=actual.node or state.node): count for state, count in states.items()})
         why = ""
@@ -279,7 +275,7 @@ class _PodComparer:
         elif (randomness := self._explain_by_unready_kubelet(row, actual)) and not self._describe_deletion_offset(row):
             predicted, verdict, why = actual, AS_PREDICTED, randomness
         else:
-            predicted, verdict = states.most_common(1)[0][0], DIFFERS
+            predicted = states.most_common(1)[0][0]
             why = self._find_other_cause(row, pod, actual, predicted, slot)
             verdict = OTHER_CAUSE if why else DIFFERS
             if row in self._deleted_despite_pdb:
@@ -382,11 +378,11 @@ class _PodComparer:
                 limit = self._deleted_counts[slot] if quota else max(counts)
                 expected += new[slot][:limit]
                 surplus += new[slot][limit:]
-            expected.sort(key=self._created_s)
+            expected.sort(key=self.pair.created_unix_s)
             surplus += expected[max(counts) :]
             randomness = self._describe_quota_race(members, quota, max(counts))
             for row in expected[: max(counts)]:
-                if self._workload_change(self.pair.slot_after(row)) or self._describe_new_node(row):
+                if self._workload_change(self.pair.after.slot(row)) or self._describe_new_node(row):
                     surplus.append(row)
                 else:
                     yield self._predicted_pod_row(row, randomness)
@@ -415,10 +411,8 @@ class _PodComparer:
 
         They are counted by ``PodSlot``, the identity that a pod shares with its replacement.
         """
-        slots = {row: self.pair.before.slot(row) for row in range(len(self.pair.pods))}
-        return Counter(
-            slot for row, slot in slots.items() if slot.kind == "StatefulSet" and self._is_still_terminating(row)
-        )
+        slots = (self.pair.before.slot(row) for row in range(len(self.pair.pods)) if self._is_still_terminating(row))
+        return Counter(slot for slot in slots if slot.kind == "StatefulSet")
 
     def _is_still_terminating(self, row: int) -> bool:
         """Return True if the pod *row* is Terminating, and may legitimately still be."""
@@ -429,7 +423,7 @@ class _PodComparer:
 
     def _unexpected_pod_row(self, row: int) -> ComparedPodRow:
         """Build the row of a new pod that was not predicted. *row* is its index in the second snapshot."""
-        slot, pod = self.pair.slot_after(row), self.pair.after.cluster.pods[row]
+        slot, pod = self.pair.after.slot(row), self.pair.after.cluster.pods[row]
         actual = observed_state(pod)
         if pod.node_name in self._drained_nodes and slot.kind != "DaemonSet" and actual.status in (IS_READY, NOT_READY):
             why = f"{pod.node_name} was drained"
@@ -500,7 +494,7 @@ class _PodComparer:
 
         *row* is its index in the second snapshot. *randomness* is the remark to show if it matches the prediction.
         """
-        pod, slot, choice = self.pair.after.cluster.pods[row], self.pair.slot_after(row), self.choices.get(row)
+        pod, slot, choice = self.pair.after.cluster.pods[row], self.pair.after.slot(row), self.choices.get(row)
         actual = observed_state(pod)
         best = choice.best if choice else ()
         verdict, why = AS_PREDICTED, randomness
@@ -538,9 +532,6 @@ class _PodComparer:
     @cached_property
     def _names_before(self) -> set[str]:
         return {pod.key for pod in self.pair.before.cluster.pods}
-
-    def _created_s(self, row: int) -> float:
-        return self.pair.after.cluster.pods[row].created_unix_s or 0.0
 
     def _row(
         self,

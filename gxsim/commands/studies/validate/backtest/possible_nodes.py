@@ -4,27 +4,27 @@ The scheduler picks any node with the highest score, and nothing records its ord
 This module therefore searches for an order in which each pod's actual node is among the best.
 """
 
+from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from itertools import product
 from typing import NamedTuple
 
 from gxsim.analysis.runs.failures import BEGIN_S
-from gxsim.commands.studies.validate.backtest.emptied_nodes import BINDING_DELAY_S
-from gxsim.commands.studies.validate.backtest.ended_pods import EVICTED
-from gxsim.commands.studies.validate.backtest.leaving_pods import PodDepartures
 from gxsim.commands.studies.validate.backtest.node_changes import (
     BACK,
+    BINDING_DELAY_S,
     CORDONED,
     DELETED,
     DRAINED,
+    EVICTED,
     LOST,
     UNCORDONED,
     UNREADY,
     NodeChange,
 )
 from gxsim.commands.studies.validate.backtest.predicted_pods import ChangeSimulator
-from gxsim.commands.studies.validate.backtest.snapshot_pair import TERMINAL_PHASES, WorkloadKey
+from gxsim.commands.studies.validate.backtest.snapshot_pair import BATCH_KINDS, TERMINAL_PHASES, WorkloadKey, pod_slot
 from gxsim.kube.controllers.node.node_lifecycle import NO_EXECUTE, NO_SCHEDULE, TAINT_KEYS, UNSCHEDULABLE_KEY
 from gxsim.kube.controllers.volume.ephemeral_claims import create_trial_pod
 from gxsim.kube.kubelet.pressure import DISK_PRESSURE
@@ -40,6 +40,9 @@ TIMESTAMP_RESOLUTION_S = 1.0  # API timestamps have whole seconds
 TAINT_DELAY_S = 0.5  # a NotReady node has its taints after this long
 MAX_TRIES, MAX_SEARCHED_PODS = 2000, 200  # search limits: placements tried, and pods per burst
 MIN_FEASIBLE_NODES, MIN_FEASIBLE_PERCENT = 100, 5  # minFeasibleNodesToFind, minFeasibleNodesPercentageToFind
+
+EMPTYING_CHANGES = (DELETED, DRAINED, LOST)
+NOT_RESCHEDULED_KINDS = ("Pod", "DaemonSet", *BATCH_KINDS)  # kinds whose pods are not replaced on another node
 
 
 class PlacementVerdict(NamedTuple):
@@ -72,7 +75,7 @@ def check_placements(runs: ChangeSimulator) -> dict[int, PlacementVerdict]:
     pods were deleted, and how long DiskPressure lasted. A node is accepted if any of these variants allows it.
     """
     pair = runs.pair
-    pods = [row for row in pair.new_pods if pair.slot_after(row).kind != "DaemonSet"]
+    pods = [row for row in pair.new_pods if pair.after.slot(row).kind != "DaemonSet"]
     pods = [row for row in pods if _node_name(runs, row) in ("", *pair.nodes)]
     gone = tuple(row for row, pod in enumerate(pair.pods) if pod is None and _is_unrelated_deletion(runs, row))
     evicting = {pair.before.cluster.pods[row].node_name for row, pod in runs.ended.items() if pod.why == EVICTED}
@@ -107,7 +110,7 @@ def _check_variant(
     templates = {before.slot(row): pod.template for row, pod in enumerate(before.cluster.pods)}
 
     def create(pod: int) -> int:
-        manifest, slot = runs.pair.after.cluster.pods[pod], runs.pair.slot_after(pod)
+        manifest, slot = runs.pair.after.cluster.pods[pod], runs.pair.after.slot(pod)
         template = _with_known_pvcs(state, manifest.template, templates.get(slot))
         return create_trial_pod(state, manifest.name, template, owner=owners.get(slot.key, NO_OWNER))
 
@@ -252,7 +255,7 @@ class _OrderSearch:
         for pod in [*order, *(pod for pod in pods if pod not in order)]:
             explanation = self.framework.explain(pod.row)
             choice = _judge_node(self.state, explanation, pod.node)
-            is_known = decided and self._template(pod).scheduler_name == self.profile.scheduler_name
+            is_known = decided and self.state.template_of(pod.row).scheduler_name == self.profile.scheduler_name
             if not choice.possible and not is_known and explanation.feasible[pod.node]:
                 choice = PlacementVerdict(None, choice.best)
             if not self.state.node_exists[pod.node]:  # the node was deleted and joined again later
@@ -303,12 +306,8 @@ class _OrderSearch:
 
     def _unbind(self, pod: _ObservedPod) -> None:
         """Make *pod* Pending again. It gets a new row, because a state never unbinds a pod."""
-        state, row = self.state, pod.row
-        state.delete(row)
-        pod.row = create_trial_pod(state, state.pod_names[row], self._template(pod), owner=int(state.pod_owner[row]))
-
-    def _template(self, pod: _ObservedPod) -> PodTemplate:
-        return self.state.template_of(pod.row)
+        self.state.delete(pod.row)
+        pod.row = _recreate_pod(self.state, pod.row)
 
 
 def _judge_node(state: ClusterState, explanation: SchedulingExplanation, node: int) -> PlacementVerdict:
@@ -362,5 +361,82 @@ def _node_name(runs: ChangeSimulator, pod: int) -> str:
     return runs.pair.after.cluster.pods[pod].node_name
 
 
+def _recreate_pod(state: ClusterState, row: int) -> int:
+    return create_trial_pod(state, state.pod_names[row], state.template_of(row), owner=int(state.pod_owner[row]))
+
+
 def _node_row(runs: ChangeSimulator, state: ClusterState, pod: int) -> int:
     return state.node_index.get(_node_name(runs, pod), PENDING)
+
+
+class PodDepartures:
+    """Removes pods from *state* at the times at which they left their nodes. *state* starts as the first snapshot.
+
+    If nodes are drained in turn, a replacement may land on a node that is drained later. The second snapshot then shows
+    only the replacement's replacement.
+    """
+
+    def __init__(self, runs: ChangeSimulator, state: ClusterState):
+        """Schedule the departure of each pod of *state* that ended, or left a changed node, between the snapshots."""
+        self.runs, self.state = runs, state
+        self._times_s = dict[int, float]()  # Unix time of departure, by row of the state
+        self._ended = set[int]()  # rows of pods that the second snapshot lacks
+        self._left, self._since_unix_s, self._until_unix_s = list[int](), 0.0, 0.0
+        for row, pod in enumerate(runs.pair.pods):
+            node = runs.pair.before.cluster.pods[row].node_name
+            if (ended := runs.ended.get(row)) and state.pod_exists[row]:
+                self.schedule_deletion(row, ended.unix_s)
+            elif node not in runs.changed_nodes or not state.pod_exists[row]:
+                continue
+            elif pod is None:
+                self.schedule_deletion(row, runs.changed_unix_s(node))
+            elif pod.terminating:
+                self._times_s[row] = pod.deleted_unix_s or runs.changed_unix_s(node)
+
+    def schedule_deletion(self, row: int, until_unix_s: float) -> None:
+        """Schedule the pod *row* to exist until *until_unix_s*, and to be deleted then."""
+        self._times_s[row] = until_unix_s
+        self._ended.add(row)
+
+    def advance_to(self, until_unix_s: float) -> None:
+        """Terminate or delete all pods that leave by *until_unix_s*."""
+        self._since_unix_s, self._until_unix_s = self._until_unix_s, until_unix_s
+        self._left = [row for row, time_s in self._times_s.items() if time_s <= until_unix_s]
+        for row in self._left:
+            del self._times_s[row]
+            self.state.terminate(row, 0.0)
+            if row in self._ended:
+                self.state.delete(row)
+
+    def create_intermediate_pods(self, later: Sequence[NodeChange]) -> list[tuple[int, int]]:
+        """Create the replacement pods that were displaced again before the second snapshot. Return them as (row, node).
+
+        They replace the pods that left in the last ``advance_to``. The node of each is the best-scoring one among those
+        that the *later* changes empty. The pods are not bound yet.
+        """
+        emptied = {self.state.node_index[change.node]: change for change in later if change.what in EMPTYING_CHANGES}
+        if not emptied:
+            return []
+        framework, new = Framework(self.state, self.runs.start.case.profile), list[tuple[int, int]]()
+        for row in self._unreplaced_pods(min(change.since_unix_s or 0.0 for change in emptied.values())):
+            created = _recreate_pod(self.state, row)
+            explanation = framework.explain(created)
+            node = max(emptied, key=lambda node: int(explanation.total[node]))
+            if explanation.feasible[node]:
+                new.append((created, node))
+            else:
+                self.state.delete(created)
+        return new
+
+    def _unreplaced_pods(self, until_unix_s: float) -> list[int]:
+        """Return the pod rows that left in the last ``advance_to`` and got no replacement before *until_unix_s*."""
+        gone = defaultdict[WorkloadKey, list[int]](list)
+        for row in self._left:
+            kind, name = pod_slot(self.state, int(self.state.pod_owner[row]), self.state.pod_key(row), "").key
+            waits = kind == "StatefulSet" and row not in self._ended
+            if not waits and kind not in NOT_RESCHEDULED_KINDS and (kind, name) not in self.runs.pair.workload_changes:
+                gone[kind, name].append(row)
+        pair = self.runs.pair
+        new = (row for row in pair.new_pods if self._since_unix_s < pair.created_unix_s(row) < until_unix_s)
+        seen = Counter(pair.after.slot(row).key for row in new)
+        return [row for key, rows in gone.items() for row in rows[seen[key] :]]

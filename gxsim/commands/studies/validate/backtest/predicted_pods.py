@@ -17,7 +17,6 @@ import numpy as np
 from gxsim.analysis.outage.roles import role_keys
 from gxsim.analysis.runs.failures import BEGIN_S
 from gxsim.analysis.runs.runner import SimulationStart, create_simulation
-from gxsim.commands.studies.validate.backtest.ended_pods import find_ended_pods
 from gxsim.commands.studies.validate.backtest.node_changes import (
     AWAY,
     BACK,
@@ -34,6 +33,7 @@ from gxsim.commands.studies.validate.backtest.node_changes import (
     UNCORDONED,
     UNREADY,
     NodeChange,
+    find_ended_pods,
 )
 from gxsim.commands.studies.validate.backtest.snapshot_pair import TERMINAL_PHASES, PodSlot, SnapshotPair, pod_slot
 from gxsim.kube.controllers.disruption.pdb import pdbs_for_pod
@@ -87,13 +87,15 @@ def observed_state(pod: Pod | None) -> PodState:
         return PodState(GONE)
     if pod.phase in TERMINAL_PHASES:
         return PodState(ENDED)
-    if pod.terminating:
-        status = TERMINATING
-    elif pod.ready:
-        status = IS_READY
-    else:
-        status = NOT_READY if pod.node_name else IS_PENDING
-    return PodState(status, pod.node_name)
+    return _running_state(pod.node_name, terminating=pod.terminating, ready=pod.ready)
+
+
+def _running_state(node: str, *, terminating: bool, ready: bool) -> PodState:
+    if terminating:
+        return PodState(TERMINATING, node)
+    if ready:
+        return PodState(IS_READY, node)
+    return PodState(NOT_READY if node else IS_PENDING, node)
 
 
 @dataclass(slots=True)
@@ -181,12 +183,7 @@ class ChangeSimulator:
         if pdbs != self.start.case.cluster.disruption_budgets:
             cluster = replace(self.start.case.cluster, disruption_budgets=pdbs)
             self.start = SimulationStart(replace(self.start.case, cluster=cluster))
-        done = [
-            part
-            for change in changes
-            if change.what not in (STILL_LOST, STILL_UNREADY)
-            for part in _split_change(change)
-        ]
+        done = [part for change in changes for part in _split_change(change)]
         self.changes = sorted(done, key=lambda change: change.since_unix_s or pair.before.taken_unix_s)
         grace_s = self.start.case.model.control_plane.node_monitor_grace_period_s
         self._noticed_s = grace_s - self.start.case.model.kubelet.lease_renew_s / 2
@@ -218,7 +215,8 @@ class ChangeSimulator:
     @cached_property
     def _settled_s(self) -> float:
         """The time after a change from which nothing moves any more."""
-        return SETTLED_S + max((_longest_toleration_s(pod) for pod in self.pair.before.cluster.pods), default=0.0)
+        tolerations = (toleration for pod in self.pair.before.cluster.pods for toleration in pod.template.tolerations)
+        return SETTLED_S + max((toleration.toleration_s or 0.0 for toleration in tolerations), default=0.0)
 
     def changed_unix_s(self, node: str) -> float:
         """Return the Unix time of the first change to *node*, or that of the first change overall if it is unknown."""
@@ -275,13 +273,14 @@ class ChangeSimulator:
     def _faults(self) -> Iterator[Fault]:
         """Yield the faults that reproduce the node changes."""
         for change in self.changes:
+            taint = change.taint
             for action in FAULT_ACTIONS.get(change.what, ()):
                 yield Fault(
                     name=f"{action}/{change.node}",
                     kind="NodeChaos",
                     action=action,
                     selector=FaultSelector(nodes=(change.node,)),
-                    parameters=_fault_parameters(change),
+                    parameters={"key": taint.key, "value": taint.value, "effect": taint.effect} if taint else {},
                     at_s=self._begin_time_s(change),
                 )
 
@@ -353,13 +352,7 @@ class ChangeSimulator:
             elif phase > PHASE_RUNNING:
                 result.states[row][PodState(ENDED)] += 1
             else:
-                if terminating:
-                    status = TERMINATING
-                elif ready:
-                    status = IS_READY
-                else:
-                    status = IS_PENDING if node == PENDING else NOT_READY
-                result.states[row][PodState(status, node_name)] += 1
+                result.states[row][_running_state(node_name, terminating=terminating, ready=ready)] += 1
         result.new.append(new)
 
     def _record_not_ready_reasons(self, result: PredictedPods, timeline: Timeline, time_s: float) -> None:
@@ -395,7 +388,7 @@ def _split_change(change: NodeChange) -> list[NodeChange]:
     """
     if change.what == UNREADY and change.cannot_terminate_pods:
         return [replace(change, what=LOST)]
-    if change.what == DRAINED_OR_LOST:  # covered by the outage that followed
+    if change.what in (STILL_LOST, STILL_UNREADY, DRAINED_OR_LOST):  # the last is covered by the outage that followed
         return []
     if change.what == UNCORDONED:
         return [replace(change, what=DRAINED), replace(change, since_unix_s=change.uncordoned_unix_s)]
@@ -421,18 +414,8 @@ def _end_pod(pod: int, stays: bool, run: Simulation) -> None:
             run.state.delete(pod)
 
 
-def _fault_parameters(change: NodeChange) -> dict[str, str]:
-    taint = change.taint
-    return {"key": taint.key, "value": taint.value, "effect": taint.effect} if taint else {}
-
-
 def _report_condition(node: int, condition: int, run: Simulation) -> None:
     """Make the kubelet of *node* report *condition*, repairing the node first if it is down."""
     if run.state.node_down[node]:
         run.state.repair(node)
     run.state.report_ready(node, condition)
-
-
-def _longest_toleration_s(pod: Pod) -> float:
-    """Return the longest finite ``tolerationSeconds`` of *pod*, or 0."""
-    return max((toleration.toleration_s or 0.0 for toleration in pod.template.tolerations), default=0.0)

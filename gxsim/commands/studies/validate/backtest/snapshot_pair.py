@@ -182,11 +182,11 @@ class SnapshotPair:
         pods = self.after.cluster.pods
         new = [row for row, pod in enumerate(pods) if (pod.uid or pod.key) not in known]
         new = [row for row in new if self.is_compared(pods[row].template.namespace)]
-        return sorted(new, key=lambda row: (pods[row].created_unix_s or 0.0, row))
+        return sorted(new, key=lambda row: (self.created_unix_s(row), row))
 
-    def slot_after(self, row: int) -> PodSlot:
-        """Return the identity that the second snapshot's pod *row* shares with the pod that it replaces."""
-        return self.after.slot(row)
+    def created_unix_s(self, row: int) -> float:
+        """Return when the second snapshot's pod *row* was created, or 0 if that is unknown."""
+        return self.after.cluster.pods[row].created_unix_s or 0.0
 
     def _counterpart(self, snapshot: LoadedSnapshot, owner: Owner) -> Owner | None:
         """Find the other file's workload *owner* in *snapshot*. Return None if it is absent or was recreated."""
@@ -237,12 +237,8 @@ def _uncovered_namespaces(file: LoadedSnapshot, other: LoadedSnapshot) -> frozen
 
 def _revision(pod: Pod) -> str:
     """Identify the template of *pod* by its ReplicaSet's UID, or else by its controller's revision label."""
-    return _replica_set_uid(pod) or pod.template.labels.get(HASH_LABEL) or pod.template.labels.get(REVISION_LABEL, "")
-
-
-def _replica_set_uid(pod: Pod) -> str:
-    """Return the UID of the ReplicaSet that owns *pod*, or "" if it has none or the file does not say."""
-    return pod.owner.uid if pod.owner and pod.owner.kind == "ReplicaSet" else ""
+    replica_set_uid = pod.owner.uid if pod.owner and pod.owner.kind == "ReplicaSet" else ""
+    return replica_set_uid or pod.template.labels.get(HASH_LABEL) or pod.template.labels.get(REVISION_LABEL, "")
 
 
 def taken_unix_s(case: Case) -> float:

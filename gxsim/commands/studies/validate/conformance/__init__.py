@@ -6,7 +6,7 @@ Start with ``validate`` in this file. A recording is recognized by its content, 
 
 import json
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import asdict, dataclass, field, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Annotated, Any
 
@@ -82,15 +82,6 @@ _MAX_DISAGREEMENTS = 20  # disagreements kept per family, worst recordings first
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Disagreement:
-    """A failed check: its recording, its name, and what differed."""
-
-    recording: str
-    check: str
-    detail: str
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
 class FamilyAgreement:
     """How well gxsim agrees with one family of recordings. ``worst`` lists the worst recordings' failures first."""
 
@@ -99,7 +90,7 @@ class FamilyAgreement:
     recordings: int
     checks: int
     agreed: int
-    worst: tuple[Disagreement, ...] = ()
+    worst: tuple[DisagreementRow, ...] = ()
     groups: Mapping[str, tuple[int, int]] = field(default_factory=dict)  # (agreed, all checks) by scenario
 
     @property
@@ -182,11 +173,7 @@ class Agreement(CommandResult):
                 for family in self.families
                 for name, (agreed, checks) in family.groups.items()
             ),
-            DISAGREEMENTS.build(
-                DisagreementRow(family=family.name, **asdict(check))
-                for family in self.families
-                for check in family.worst
-            ),
+            DISAGREEMENTS.build(check for family in self.families for check in family.worst),
         )
 
     def as_dict(self) -> dict[str, Any]:
@@ -277,9 +264,7 @@ def _summarize_family(
     failed = [(path, [check for check in checks if not check.agreed]) for path, checks in replayed]
     failed.sort(key=lambda entry: -len(entry[1]))  # stable, so ties keep their file order
     worst = [
-        Disagreement(recording=path, check=check.name, detail=check.detail)
-        for path, checks in failed
-        for check in checks
+        DisagreementRow(family.name, path, check.name, check.detail) for path, checks in failed for check in checks
     ]
     checks = sum(len(checks) for _, checks in replayed)
     return FamilyAgreement(

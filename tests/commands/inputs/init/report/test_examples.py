@@ -4,7 +4,7 @@ import pytest
 from typer.testing import CliRunner
 
 from gxsim.cli import app
-from gxsim.commands.inputs.init.report.examples import write_examples
+from gxsim.commands.inputs.init.report.scaffold import write_examples
 from gxsim.errors import ScenarioError
 from tests.support.paths import ROOT
 

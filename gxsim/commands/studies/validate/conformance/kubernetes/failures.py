@@ -64,12 +64,6 @@ def replay(document: Object) -> list[ConformanceCheck]:
     return [*_check_actions(recording), *fit_strictly(recording)[1]]
 
 
-def replay_fitted(document: Object) -> list[ConformanceCheck]:
-    """Replay *document* like ``replay``, but also fit the timing of kubelets, watch retries and controller starts."""
-    recording = FailureRecording(document)
-    return [*_check_actions(recording), *fit_all_phases(recording)]
-
-
 def _check_actions(recording: FailureRecording) -> Iterator[ConformanceCheck]:
     for what in unsupported_actions(recording):
         yield ConformanceCheck(f"{recording.name}: action {what}", False, "unsupported action")
@@ -88,17 +82,18 @@ def fit_strictly(recording: FailureRecording) -> tuple[FittedPhases, list[Confor
     )
 
 
-def fit_all_phases(recording: FailureRecording) -> list[ConformanceCheck]:
-    """Extend ``fit_strictly`` to the timing of kubelets, watch retries and controller starts.
+def replay_fitted(document: Object) -> list[ConformanceCheck]:
+    """Replay *document* like ``replay``, but also fit the timing of kubelets, watch retries and controller starts.
 
     Return the comparisons of the extended fit, or those of the strict fit if that is no worse.
     """
+    recording = FailureRecording(document)
     nodes, pods = recorded_nodes(recording.run.summary), recording.run.summary.pods
     strict, comparisons = fit_strictly(recording)
     status_s, reconcile_s = _kubelet_phases(nodes, pods)
     base = replace(strict, status_s=status_s, reconcile_s=reconcile_s)
     free = _fit_greedily(recording, base, [_watch_phases(recording), _start_phases(recording)])[1]
-    return min(comparisons, free, key=_count_disagreements)
+    return [*_check_actions(recording), *min(comparisons, free, key=_count_disagreements)]
 
 
 def _fit_greedily(

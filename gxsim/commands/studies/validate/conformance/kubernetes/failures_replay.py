@@ -387,14 +387,8 @@ def _effective_time_s(action: OperatorAction, time_s: float, events: Sequence[Re
     """
     if action.object is not None and action.object["kind"] == "Job":
         creation = ("Job", action.object["metadata"]["name"], "created")
-        return next(
-            (
-                event.t_ms / 1000
-                for event in events
-                if (event.kind, event.name, event.what) == creation and event.t_ms >= time_s * 1000
-            ),
-            time_s,
-        )
+        times_ms = (event.t_ms for event in events if (event.kind, event.name, event.what) == creation)
+        return next((time_ms / 1000 for time_ms in times_ms if time_ms >= time_s * 1000), time_s)
     return _first_output_s(events, action.node, time_s) if action.verb == "drain" else time_s
 
 
@@ -428,38 +422,22 @@ def _taint(replay: FailureReplay, action: OperatorAction) -> None:
     replay.sim.state.taint(replay.node(action.node), Taint(action.key, action.value, action.effect), replay.now)
 
 
-def _untaint(replay: FailureReplay, action: OperatorAction) -> None:
-    replay.sim.state.untaint(replay.node(action.node), action.key, action.effect)
-
-
 def _drain(replay: FailureReplay, action: OperatorAction) -> None:
     """Cordon the node now, and time the evictions by kubectl's recorded output, including its throttling."""
-    node = replay.node(action.node)
+    node, events = replay.node(action.node), replay.recording.run.events
     replay.sim.begin(DRAIN, node)
     drain = replay.sim.components.evictions.drains.get(node)
     if drain is None:
         return
-    waits_s = (
-        _first_output_s(replay.recording.run.events, action.node, replay.recorded_s, "evicting pod") - replay.recorded_s
-    )
+    waits_s = _first_output_s(events, action.node, replay.recorded_s, "evicting pod") - replay.recorded_s
     drain.next_try_s = {pod: try_s + waits_s + EVICTION_WRITES * WRITE_S for pod, try_s in drain.next_try_s.items()}
     for pod in drain.next_try_s:
         request = f"/pods/{replay.sim.state.pod_names[pod]}/eviction"  # ends kubectl's client-side throttling line
-        lines = (
-            event for event in replay.recording.run.events if event.kind == "Drain" and event.what.endswith(request)
-        )
+        lines = (event for event in events if event.kind == "Drain" and event.what.endswith(request))
         if line := next((line for line in lines if line.t_ms / 1000 >= replay.recorded_s), None):
             drain.next_try_s[pod] = replay.now + line.t_ms / 1000 - replay.recorded_s + EVICTION_WRITES * WRITE_S
     if action.timeoutSeconds:
         drain.deadline_s = replay.now + action.timeoutSeconds
-
-
-def _cordon(replay: FailureReplay, action: OperatorAction) -> None:
-    replay.sim.state.cordon(replay.node(action.node))
-
-
-def _uncordon(replay: FailureReplay, action: OperatorAction) -> None:
-    replay.sim.state.uncordon(replay.node(action.node))
 
 
 def _label(replay: FailureReplay, action: OperatorAction) -> None:
@@ -517,20 +495,12 @@ def _set_phase(replay: FailureReplay, action: OperatorAction) -> None:
 # ---- the control plane ----------------------------------------------------------------------------------------------
 
 
-def _stop_component(replay: FailureReplay, action: OperatorAction) -> None:
-    replay.sim.components.fail(action.component, replay.now)
-
-
 def _start_component(replay: FailureReplay, action: OperatorAction) -> None:
     """Restart a component. Only a scheduler that got SIGTERM has released its Lease (ReleaseOnCancel)."""
     earlier = [other for time_s, other in timed_actions(replay.recording) if time_s < replay.recorded_s]
     signals = [other.signal for other in earlier if (other.verb, other.component) == ("stop", action.component)]
     released = action.component == "kube-scheduler" and signals[-1:] == ["SIGTERM"]
     replay.sim.components.repair(action.component, replay.now, released=released)
-
-
-def _no_op(replay: FailureReplay, action: OperatorAction) -> None:
-    """Do nothing. The action is only a remark in the recording."""
 
 
 VERBS: dict[str, Callable[[FailureReplay, OperatorAction], None]] = {
@@ -542,16 +512,16 @@ VERBS: dict[str, Callable[[FailureReplay, OperatorAction], None]] = {
     "apply": _apply,
     "patch": _apply,
     "rollout-undo": _rollout_undo,
-    "cordon": _cordon,
-    "uncordon": _uncordon,
+    "cordon": lambda replay, action: replay.sim.state.cordon(replay.node(action.node)),
+    "uncordon": lambda replay, action: replay.sim.state.uncordon(replay.node(action.node)),
     "drain": _drain,
     "taint": _taint,
-    "untaint": _untaint,
+    "untaint": lambda replay, action: replay.sim.state.untaint(replay.node(action.node), action.key, action.effect),
     "label": _label,
-    "stop": _stop_component,
+    "stop": lambda replay, action: replay.sim.components.fail(action.component, replay.now),
     "start": _start_component,
     "set-phase": _set_phase,
-    "none": _no_op,
+    "none": lambda replay, action: None,  # only a remark in the recording
 }
 WRITE_VERBS = ("apply", "patch", "scale", "rollout-undo")
 SUPPORTED_TARGETS = {  # the kinds or components that each verb supports

@@ -5,10 +5,13 @@ from typing import Any
 import pytest
 
 from gxsim.commands.studies.validate.conformance.kubernetes.failures import match_pods
-from gxsim.commands.studies.validate.conformance.kubernetes.failures_cluster import FailureRecording, simulated_jobs
-from gxsim.commands.studies.validate.conformance.kubernetes.failures_milestones import PodMilestones, simulated_pods
+from gxsim.commands.studies.validate.conformance.kubernetes.failures_cluster import FailureRecording
+from gxsim.commands.studies.validate.conformance.kubernetes.failures_milestones import (
+    PodMilestones,
+    simulated_jobs,
+    simulated_pods,
+)
 from gxsim.commands.studies.validate.conformance.kubernetes.failures_replay import (
-    START_S,
     FailureReplay,
     FittedPhases,
     ReplayResult,
@@ -90,7 +93,7 @@ def test_the_imitated_kubelet_counts_a_restart_when_it_reports_the_end() -> None
     spec = first_of(recorded, "Job")["spec"]
     spec["backoffLimit"], spec["template"]["spec"]["restartPolicy"] = 0, "OnFailure"
     run = FailureReplay(FailureRecording(recorded), FittedPhases()).run()
-    conditions = simulated_jobs(run.state, run.timeline.events, START_S)["work"]
+    conditions = simulated_jobs(run)["work"]
     assert conditions["FailureTarget=True BackoffLimitExceeded"] == pytest.approx([14.3], abs=0.1)
 
 
