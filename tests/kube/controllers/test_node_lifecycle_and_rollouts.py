@@ -8,8 +8,8 @@ import numpy as np
 import pytest
 
 from gxsim.analysis.scenario.result import Result
+from gxsim.commands.studies.validate.conformance.kubernetes.failures import simulated_pods
 from gxsim.commands.studies.validate.conformance.kubernetes.failures_cluster import WRITE_S, FailureRecording
-from gxsim.commands.studies.validate.conformance.kubernetes.failures_milestones import simulated_pods
 from gxsim.commands.studies.validate.conformance.kubernetes.failures_replay import FailureReplay, FittedPhases
 from tests.support.cases.consensus import ETCD, play, slow
 from tests.support.cases.consensus import workload as voters

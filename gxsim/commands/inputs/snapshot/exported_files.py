@@ -45,7 +45,7 @@ from gxsim.model.k8s.pod import STORE_ANNOTATION
 from gxsim.model.k8s.replacement import REPLACES
 from gxsim.model.k8s.snapshot_header import SnapshotHeader
 from gxsim.util.credentials import mask_setting, mask_text
-from gxsim.util.nested_fields import field_at, list_at, text_at
+from gxsim.util.nested_fields import field_at, list_at, mapping_at, text_at
 
 # Kinds that are read from an export but not listed in a running cluster, with the fields to keep.
 SPEC_FIELDS: dict[str, dict[str, None]] = {
@@ -75,7 +75,8 @@ def read_exported_objects(paths: Sequence[Path], *, anonymise: bool) -> tuple[li
     """
     inputs = InputDocuments({}, whole=True)
     inputs.add(paths)
-    if not inputs.objects and any(map(_names_a_cluster, inputs.own["Scenario"])):
+    specs = (mapping_at(scenario.value, "spec") for scenario in inputs.own["Scenario"])
+    if not inputs.objects and any(spec.get("manifests") or spec.get("base") for spec in specs):
         _add_cluster_of_scenario(inputs, paths)
     resources = SavedResources.for_profiles(read_profiles(inputs.objects))
     profiles = [document.value for document in inputs.objects if is_operator_profile(document)]
@@ -100,10 +101,6 @@ def read_exported_objects(paths: Sequence[Path], *, anonymise: bool) -> tuple[li
     objects = annotate_dependencies(objects, complete=False)
     objects = [obj for obj in objects if obj["kind"] not in CONFIGURING_KINDS or is_pool_object(obj)]
     return [pod_sources.get(id(obj)) or _strip_unread_content(obj, resources) for obj in objects], origin
-
-
-def _names_a_cluster(scenario: Document) -> bool:
-    return any(field_at(scenario.value, "spec", field) for field in ("manifests", "base"))
 
 
 def _add_cluster_of_scenario(inputs: InputDocuments, paths: Sequence[Path]) -> None:

@@ -24,9 +24,15 @@ from gxsim.commands.studies.audit.claims_file import (
     inherit_measure,
     read_claims,
 )
-from gxsim.commands.studies.audit.contradictions import ContradictionRow, find_contradictions
 from gxsim.commands.studies.audit.fixes import find_fixes
-from gxsim.commands.studies.audit.judging import CONTRADICTED, DEPENDS, JudgedClaim, judge_claim
+from gxsim.commands.studies.audit.judging import (
+    CONTRADICTED,
+    DEPENDS,
+    ContradictionRow,
+    JudgedClaim,
+    find_contradictions,
+    judge_claim,
+)
 from gxsim.commands.studies.audit.measures.recovery import has_used_failure_rates
 from gxsim.commands.studies.audit.measures.runs import simulate_once
 from gxsim.commands.studies.audit.record import RecordVerdict, judge_on_record, load_record

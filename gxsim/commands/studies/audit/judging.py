@@ -1,18 +1,21 @@
-"""Evaluate the measures of a claim, and decide whether each assertion holds, is contradicted or depends on more."""
+"""Evaluate the measures of claims, give each assertion a verdict, and find claims that cannot both be true."""
 
 import math
 import re
-from collections.abc import Mapping
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import NamedTuple
+from itertools import combinations
+from typing import Annotated, NamedTuple
 
 from gxsim.commands.studies.audit.assertions import ABOUT, AT_LEAST, AT_MOST, Assertion, MeasureCall, parse_assertions
-from gxsim.commands.studies.audit.claims_file import DocumentedClaim, resolve_file
+from gxsim.commands.studies.audit.claims_file import KEY_SEPARATOR, DocumentedClaim, resolve_file
 from gxsim.commands.studies.audit.measure import ASSUMPTION_SUFFIX, Measurement, Range, not_measured
 from gxsim.commands.studies.audit.quantities import NUMBER, SHARE
 from gxsim.commands.studies.audit.registry import MEASURES
 from gxsim.commands.studies.audit.subject import AuditSubject
 from gxsim.errors import ScenarioError
+from gxsim.model.base.table import Row
 from gxsim.simulation.storage.statements import ROUNDING_TOLERANCE
 
 CONTRADICTED, DEPENDS, HOLDS = VERDICTS = ("contradicted", "depends", "holds")  # worst first
@@ -54,7 +57,7 @@ def judge_assertion(assertion: Assertion, measured: Measurement) -> JudgedAssert
     )
 
 
-def accepted_range(assertion: Assertion) -> Range:
+def _accepted_range(assertion: Assertion) -> Range:
     """Return the range of values that satisfy a numeric *assertion*, including its tolerance."""
     assert isinstance(assertion.stated, tuple)
     (low, high), bound = assertion.stated, assertion.bound
@@ -88,10 +91,10 @@ def _compare(assertion: Assertion, measured: Measurement) -> str:
     """Return the verdict on the stated value. If *measured* depends on missing input, only its bounds can decide."""
     stated, value = assertion.stated, measured.value
     if measured.depends_on or value is None:
-        return _compare_ranges(accepted_range(assertion), measured.bounds) if measured.bounds else DEPENDS
+        return _compare_ranges(_accepted_range(assertion), measured.bounds) if measured.bounds else DEPENDS
     if isinstance(stated, tuple):
         assert isinstance(value, float | int | tuple)
-        verdict = _compare_ranges(accepted_range(assertion), value if isinstance(value, tuple) else (value, value))
+        verdict = _compare_ranges(_accepted_range(assertion), value if isinstance(value, tuple) else (value, value))
         return CONTRADICTED if verdict == DEPENDS and measured.is_per_object else verdict
     if isinstance(stated, frozenset) and isinstance(value, frozenset):
         agrees = {AT_LEAST: stated <= value, AT_MOST: value <= stated}.get(assertion.bound, stated == value)
@@ -183,3 +186,58 @@ def evaluate_assertion(assertion: Assertion, subject: AuditSubject) -> Measureme
 
 def _call_measure(subject: AuditSubject, call: MeasureCall) -> Measurement:
     return MEASURES[call.name].measure(subject, *call.arguments)
+
+
+# ---- claims that contradict each other -------------------------------------------------------------------------------
+
+
+class ContradictionRow(Row, frozen=True):
+    """Pairs of statements that cannot both be true."""
+
+    first: Annotated[str, "Name of one statement", "First"]
+    second: Annotated[str, "Name of the other", "Second"]
+    why: Annotated[str, "What each of them says", "Why"]
+
+
+def find_contradictions(claims: Sequence[JudgedClaim]) -> list[ContradictionRow]:
+    """Return one contradiction per conflicting pair of *claims*, in file order."""
+    positions = {judged.claim.id: position for position, judged in enumerate(claims)}
+    by_pair: dict[frozenset[str], ContradictionRow] = {}
+    for pair in (*_conflicting_values(claims), *_broken_consequences(claims)):
+        by_pair.setdefault(frozenset((pair.first, pair.second)), pair)
+    return sorted(by_pair.values(), key=lambda pair: (positions[pair.first], positions[pair.second]))
+
+
+def _conflicting_values(claims: Sequence[JudgedClaim]) -> Iterator[ContradictionRow]:
+    """Yield the pairs of claims that state incompatible values for the same measure of the same input."""
+    by_measure = defaultdict[object, list[tuple[str, Assertion]]](list)
+    for judged in claims:
+        for assertion in (part.assertion for part in judged.parts if part.assertion.call):
+            by_measure[judged.subject, assertion.call].append((judged.claim.id, assertion))
+    for assertions in by_measure.values():
+        for (first_id, first), (second_id, second) in combinations(assertions, 2):
+            if first_id != second_id and _are_incompatible(first, second):
+                why = f"{first.call} is {first.text} in the first statement, but {second.text} in the second."
+                yield ContradictionRow(first_id, second_id, why)
+
+
+def _are_incompatible(first: Assertion, second: Assertion) -> bool:
+    """Return True if no value satisfies both assertions."""
+    if isinstance(first.stated, frozenset):
+        return not (first.bound or second.bound) and first.stated != second.stated
+    if not isinstance(first.stated, tuple):
+        return not is_same_text(first.stated, second.stated)
+    (low, high), (other_low, other_high) = _accepted_range(first), _accepted_range(second)
+    return high < other_low or other_high < low
+
+
+def _broken_consequences(claims: Sequence[JudgedClaim]) -> Iterator[ContradictionRow]:
+    """Yield the contradicted claims whose premise (``followsFrom``) matches the input, each with that premise."""
+    by_id = {judged.claim.id: judged for judged in claims}
+    for judged in (judged for judged in claims if judged.verdict == CONTRADICTED):
+        assertion, value = judged.deciding[0].assertion, judged.deciding[0].value
+        for premise, _, key in (name.partition(KEY_SEPARATOR) for name in judged.claim.follows_from.texts()):
+            parts = by_id[premise].parts if premise in by_id else ()
+            if {part.agrees for part in parts if key in ("", part.assertion.label)} == {True}:
+                why = f"The input matches the second statement, and {assertion.call} is {value}"
+                yield ContradictionRow(judged.claim.id, premise, f"{why}; the first states {assertion.text}.")

@@ -9,8 +9,7 @@ from typing import Annotated
 
 from msgspec import structs
 
-from gxsim.commands.studies.audit.contradictions import ContradictionRow
-from gxsim.commands.studies.audit.judging import JudgedAssertion, JudgedClaim
+from gxsim.commands.studies.audit.judging import ContradictionRow, JudgedAssertion, JudgedClaim
 from gxsim.commands.studies.audit.record import NOT_RECORDED, RecordVerdict
 from gxsim.loader.scenario.kinds import bundled_folder
 from gxsim.model.base.table import Row, Table, TableSchema

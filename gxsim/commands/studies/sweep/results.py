@@ -38,6 +38,8 @@ from gxsim.util.units import listed
 
 Row = dict[str, Any]
 Outcomes = Sequence[Sequence[RunOutcome]]  # indexed by point, then by run
+# A missing object is not a typo here: that would have ended the study.
+ABSENT = "the measured object has no pods or is absent at this point"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, repr=False)
@@ -233,7 +235,11 @@ def _point_rows(plan: StudyPlan, outcomes: Outcomes) -> Iterator[Row]:
             values = metric_values(runs, index)
             observations = [outcome.observations[index] for outcome in runs if not outcome.error]
             observations.sort(key=lambda observation: observation.value is not None)
-            remarks = (*(outcome.error for outcome in runs), *map(_remark, observations), rarity)
+            remarks = (
+                *(outcome.error for outcome in runs),
+                *(remark if exists else ABSENT for _, remark, exists in observations),
+                rarity,
+            )
             yield {
                 "point": point,
                 "measure": measure.text,
@@ -245,18 +251,6 @@ def _point_rows(plan: StudyPlan, outcomes: Outcomes) -> Iterator[Row]:
                 **point_cells,
                 "remark": next(filter(None, remarks), ""),
             }
-
-
-def _remark(observation: MetricValue) -> str:
-    """Return the remark of *observation* for a table cell, or say that the measured object is absent.
-
-    A missing object is not a typo here: that would have ended the study.
-    """
-    return (
-        observation.remark
-        if observation.target_exists
-        else "the measured object has no pods or is absent at this point"
-    )
 
 
 def _mean(outcomes: Sequence[RunOutcome], measure: int) -> float:

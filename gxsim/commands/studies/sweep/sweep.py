@@ -1,14 +1,13 @@
 """Run a parameter study, for ``gxsim sweep``."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
 
-from gxsim.analysis.base.fix_table import tabulate_fixes
+from gxsim.analysis.base.fix_table import Fix, Label, tabulate_fixes
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.runs.parallel import use_workers
-from gxsim.commands.studies.sweep.fixes import find_fixes
 from gxsim.commands.studies.sweep.plan import StudyPlan, build_plan
 from gxsim.commands.studies.sweep.results import Sweep, build_result
 from gxsim.commands.studies.sweep.rounds import RunScheduler, TaskFactory
@@ -116,4 +115,22 @@ def run_plan(plan: StudyPlan, *, out: Path | None, resume: bool, jobs: int, dask
             outcomes = rounds.run_study()
             store.finish()
     result = build_result(plan, outcomes, rounds.resumed)
-    return replace(result, fixes=tabulate_fixes([*find_fixes(result), *list_gap_needs(result.beginning)]))
+    return replace(result, fixes=tabulate_fixes([*_find_fixes(result), *list_gap_needs(result.beginning)]))
+
+
+def _find_fixes(result: Sweep) -> Iterator[Fix]:
+    """Yield the assumed value that is worth measuring, or what to do if the best point misses an expectation."""
+    ranking = result.ranking
+    if not ranking:
+        return
+    if not result.has_study:
+        if influences := result.significant_influences:
+            yield Fix(Label.NEEDS, f"Measure {influences[0].axis}, on which the result depends most.")
+    elif result.list_unmet([ranking[0]["point"]]):
+        expectations = result.expectations.values()
+        point = next((point for point in ranking if all(is_met[point["point"]] for is_met in expectations)), None)
+        if point is None:
+            yield Fix(Label.TO_DO, "Widen the axes; no point meets every expectation.")
+        else:
+            label = result.plan.label(point["point"])
+            yield Fix(Label.TO_DO, f"Use {label}, the best point that meets every expectation.")

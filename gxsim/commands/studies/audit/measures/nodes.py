@@ -12,6 +12,7 @@ from gxsim.commands.studies.audit.measures.selection import (
     REQUESTS,
     MeasuredResource,
     check_word,
+    declare_per_resource,
     matching_pods,
     qualify_if_partial_snapshot,
     require_node_names,
@@ -133,24 +134,12 @@ MEASURES = {
     "nodes": MeasureSpec(
         NUMBER, _NODES, "Number of nodes, Ready or not; NODES are names or patterns", _measure_node_count
     ),
-    **{
-        f"node_{word}": MeasureSpec(
-            resource.kind,
-            _NODES,
-            f"Capacity of each node: {word}",
-            partial(_measure_capacity, resource, is_per_object=True),
-        )
-        for word, resource in _SIZES.items()
-    },
-    **{
-        f"total_{word}": MeasureSpec(
-            resource.kind,
-            _NODES,
-            f"Capacity of all Ready nodes: {word}",
-            partial(_measure_capacity, resource, is_per_object=False),
-        )
-        for word, resource in _SIZES.items()
-    },
+    **declare_per_resource(
+        "node_{}", _NODES, "Capacity of each node: {}", partial(_measure_capacity, is_per_object=True), _SIZES
+    ),
+    **declare_per_resource(
+        "total_{}", _NODES, "Capacity of all Ready nodes: {}", partial(_measure_capacity, is_per_object=False), _SIZES
+    ),
     **{
         f"{resource.name}_headroom": MeasureSpec(
             SHARE,

@@ -2,17 +2,15 @@
 
 import math
 from dataclasses import replace
-from functools import partial
 
 from gxsim.commands.studies.audit.measure import Measurement, MeasureSpec, not_measured
 from gxsim.commands.studies.audit.measures.selection import (
-    CPU,
     LIMITS,
-    MEMORY,
     REQUESTS,
     MeasuredResource,
     amount_lines,
     check_word,
+    declare_per_resource,
     qualify_if_partial_snapshot,
     require_pods,
 )
@@ -112,15 +110,9 @@ def _measure_rollout_peak(
 
 
 MEASURES = {
-    **{
-        f"{resource.name}_quota": MeasureSpec(
-            resource.kind,
-            ("NAMESPACE", "COUNTING"),
-            f"ResourceQuota on {resource.name} requests or limits",
-            partial(_measure_resource_quota, resource),
-        )
-        for resource in (CPU, MEMORY)
-    },
+    **declare_per_resource(
+        "{}_quota", ("NAMESPACE", "COUNTING"), "ResourceQuota on {} requests or limits", _measure_resource_quota
+    ),
     "count_quota": MeasureSpec(
         NUMBER,
         ("NAMESPACE", "OBJECTS"),
@@ -130,13 +122,10 @@ MEASURES = {
     "claim_count": MeasureSpec(
         NUMBER, ("PODS",), "PVCs that these workloads request, admitted or not", _measure_pvc_count
     ),
-    **{
-        f"rollout_{resource.name}": MeasureSpec(
-            resource.kind,
-            ("PODS", "COUNTING"),
-            f"Their {resource.name} requests or limits during rollouts, from one Deployment to all at once",
-            partial(_measure_rollout_peak, resource),
-        )
-        for resource in (CPU, MEMORY)
-    },
+    **declare_per_resource(
+        "rollout_{}",
+        ("PODS", "COUNTING"),
+        "Their {} requests or limits during rollouts, from one Deployment to all at once",
+        _measure_rollout_peak,
+    ),
 }

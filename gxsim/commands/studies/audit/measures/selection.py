@@ -2,15 +2,16 @@
 
 import math
 from collections import Counter
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from fnmatch import fnmatchcase
+from functools import partial
 from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.commands.studies.audit.measure import Measurement
+from gxsim.commands.studies.audit.measure import Measurement, MeasureSpec
 from gxsim.commands.studies.audit.quantities import BYTES, CORES, ValueKind
 from gxsim.commands.studies.audit.source_lines import SourceLines, container_lines
 from gxsim.commands.studies.audit.subject import AuditSubject
@@ -44,6 +45,21 @@ class MeasuredResource(NamedTuple):
 
 
 CPU, MEMORY = MeasuredResource("cpu", CORES, 1000), MeasuredResource("memory", BYTES, 1)
+RESOURCES = {"cpu": CPU, "memory": MEMORY}
+
+
+def declare_per_resource(
+    name: str,
+    arguments: tuple[str, ...],
+    meaning: str,
+    measure: Callable[..., Measurement],
+    resources: Mapping[str, MeasuredResource] = RESOURCES,
+) -> dict[str, MeasureSpec]:
+    """Declare *measure* for each of the *resources*, whose key replaces ``{}`` in *name* and *meaning*."""
+    return {
+        name.format(word): MeasureSpec(resource.kind, arguments, meaning.format(word), partial(measure, resource))
+        for word, resource in resources.items()
+    }
 
 
 class DesiredPod(NamedTuple):

@@ -3,19 +3,17 @@
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
-from functools import partial
 
 from gxsim.commands.studies.audit.measure import Measurement, MeasureSpec, not_measured
 from gxsim.commands.studies.audit.measures.selection import (
-    CPU,
     LIMITS,
-    MEMORY,
     NOT_CREATED,
     REQUESTS,
     DesiredPod,
     MeasuredResource,
     amount_lines,
     check_word,
+    declare_per_resource,
     describe_unmatched,
     is_available,
     matching_pods,
@@ -153,22 +151,10 @@ MEASURES = {
         NUMBER, ("PODS",), "Ready pods; for manifests, pods that are scheduled", _measure_ready_pods
     ),
     "workload_kind": MeasureSpec(TEXT, ("PODS",), "Kind of these workloads, such as DaemonSet", _measure_kind),
-    **{
-        f"pod_{resource.name}": MeasureSpec(
-            resource.kind,
-            ("PODS", "COUNTING"),
-            f"The {resource.name} of each of these pods; COUNTING is requests or limits",
-            partial(_measure_per_pod, resource),
-        )
-        for resource in (CPU, MEMORY)
-    },
-    **{
-        resource.name: MeasureSpec(
-            resource.kind,
-            ("PODS", "COUNTING", "[NODES]"),
-            f"Sum of the {resource.name} requests or limits of these pods",
-            partial(_measure_total, resource),
-        )
-        for resource in (CPU, MEMORY)
-    },
+    **declare_per_resource(
+        "pod_{}", ("PODS", "COUNTING"), "The {} of each of these pods; COUNTING is requests or limits", _measure_per_pod
+    ),
+    **declare_per_resource(
+        "{}", ("PODS", "COUNTING", "[NODES]"), "Sum of the {} requests or limits of these pods", _measure_total
+    ),
 }

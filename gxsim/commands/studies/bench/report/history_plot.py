@@ -3,7 +3,11 @@
 import re
 from collections.abc import Sequence
 from math import nan
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
+
+lazy from matplotlib.axes import Axes
+lazy from matplotlib.figure import Figure  # after the handler in report.charts
+lazy from matplotlib.ticker import MaxNLocator
 
 from gxsim.commands.studies.bench.bench import direction_and_title
 from gxsim.commands.studies.bench.bench_history import HistoryEntry
@@ -11,10 +15,6 @@ from gxsim.model.spec.placement_metrics import HIGHER, LOWER, NEITHER
 from gxsim.model.spec.suite import ALL_FIGURES
 from gxsim.report.charts.palette import LIGHT
 from gxsim.report.text.formatting import counted
-
-if TYPE_CHECKING:
-    from matplotlib.axes import Axes
-    from matplotlib.figure import Figure
 
 COLUMNS, MAX_PANELS, MAX_TICKS, MAX_MARKED = 3, 6, 6, 30
 MAIN_METRICS = (
@@ -50,8 +50,6 @@ class _Change(NamedTuple):
 
 def figure(entries: Sequence[HistoryEntry]) -> Figure:
     """Plot the metrics that differ between *entries*, beginning with those that got worse, or else the main ones."""
-    from matplotlib.figure import Figure  # after the handler in report.charts
-
     cases = list(dict.fromkeys(case for entry in entries for case in entry.cases))
     names = list(dict.fromkeys(name for entry in entries for figures in entry.cases.values() for name in figures))
     names.sort(key=_rank_metric)
@@ -108,8 +106,6 @@ def _describe_change(change: _Change, *, has_one_case: bool) -> str:
 
 def _draw_panel(panel: Axes, entries: Sequence[HistoryEntry], cases: Sequence[str], name: str) -> None:
     """Plot the metric *name* across the history *entries*, with one line for each of the benchmark *cases*."""
-    from matplotlib.ticker import MaxNLocator
-
     by_case = [[entry.cases.get(case, {}).get(name, nan) for entry in entries] for case in cases]
     for i, values in enumerate(by_case):
         panel.plot(

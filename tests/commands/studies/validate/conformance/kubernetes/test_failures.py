@@ -9,9 +9,8 @@ import pytest
 
 from gxsim.commands.studies.validate.conformance import validate
 from gxsim.commands.studies.validate.conformance.base.record import ConformanceCheck
-from gxsim.commands.studies.validate.conformance.kubernetes.failures import FAMILY, fit_strictly
+from gxsim.commands.studies.validate.conformance.kubernetes.failures import FAMILY, fit_strictly, simulated_pods
 from gxsim.commands.studies.validate.conformance.kubernetes.failures_cluster import FailureRecording
-from gxsim.commands.studies.validate.conformance.kubernetes.failures_milestones import simulated_pods
 from gxsim.commands.studies.validate.conformance.kubernetes.failures_replay import FailureReplay, FittedPhases
 from tests.support.cases.recordings import PATHS, document, replayed_with
 from tests.support.paths import ROOT

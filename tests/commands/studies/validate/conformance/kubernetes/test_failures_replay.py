@@ -4,13 +4,13 @@ from typing import Any
 
 import pytest
 
-from gxsim.commands.studies.validate.conformance.kubernetes.failures import match_pods
-from gxsim.commands.studies.validate.conformance.kubernetes.failures_cluster import FailureRecording
-from gxsim.commands.studies.validate.conformance.kubernetes.failures_milestones import (
+from gxsim.commands.studies.validate.conformance.kubernetes.failures import (
     PodMilestones,
+    match_pods,
     simulated_jobs,
     simulated_pods,
 )
+from gxsim.commands.studies.validate.conformance.kubernetes.failures_cluster import FailureRecording
 from gxsim.commands.studies.validate.conformance.kubernetes.failures_replay import (
     FailureReplay,
     FittedPhases,
