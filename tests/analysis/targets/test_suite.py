@@ -6,7 +6,7 @@ import pytest
 
 import gxsim
 from gxsim.analysis.targets.suite import resolve_suite
-from gxsim.commands.changes.review.findings import LOOSER_SUITE, RULES
+from gxsim.commands.changes.review.findings import CATALOGUE, LOOSER_SUITE
 from gxsim.errors import ScenarioError
 from gxsim.model.spec.suite import EXPLICIT_RULES, RULE_IDS
 from gxsim.util.git_commit import Commit
@@ -66,7 +66,7 @@ def test_exceptions_expire_by_the_commit_unless_the_cluster_is_live(monkeypatch)
 
 
 def test_exceptions_can_name_every_rule_but_the_one_that_reports_them():
-    assert {*RULES, *EXPLICIT_RULES} - {LOOSER_SUITE} == RULE_IDS
+    assert {*CATALOGUE, *EXPLICIT_RULES} - {LOOSER_SUITE} == RULE_IDS
 
 
 def test_init_writes_a_suite_that_applies_once_uncommented_and_never_overwrites_it(tmp_path):

@@ -50,7 +50,7 @@ from gxsim.commands.changes.review.findings import (
     Finding,
 )
 from gxsim.commands.changes.review.suite.acceptance import Acceptance
-from gxsim.commands.changes.review.suite.expectation_rules import check_expectations, with_target_fixes
+from gxsim.commands.changes.review.suite.expectation_rules import check_expectations, notes_on_cases, with_target_fixes
 from gxsim.kube.state import ClusterState
 from gxsim.loader.case import Case
 from gxsim.loader.source_locations import ObjectField
@@ -104,7 +104,7 @@ RESILIENCE_RULES = (
 RULE_ORDER = (
     health_rules.NO_QUORUM,
     NO_ENDPOINT,
-    database_rules.RULE,
+    database_rules.SEPARATE_DATABASES,
     CONNECTION,
     manifest_rules.RULE,
     health_rules.NODE_NOT_READY,
@@ -182,8 +182,8 @@ def _expectation_findings(inspection: Inspection, acceptance: Acceptance) -> lis
     """Report the expectations that fail, each at the workload or object that fails it."""
     if not acceptance.suite:
         return []
-    findings, _, notes = check_expectations((inspection.on_placeholder_nodes or inspection).side, acceptance.judge)
-    inspection.notes += notes
+    findings = check_expectations((inspection.on_placeholder_nodes or inspection).side, acceptance.judge)
+    inspection.notes += [*notes_on_cases(acceptance.judge.suite), *acceptance.judge.suite.notes_on_rollout_targets()]
     return [
         inspection.with_location(finding, map(ObjectField, filter(None, (*finding.workloads, finding.cause))))
         for finding in findings
@@ -218,7 +218,7 @@ def _sort_key(finding: Finding) -> tuple[int, float]:
     """Return the sort key of *finding* within its severity: the rank of its rule, then its weight."""
     if finding.severity == WARNING and finding.rule in LAST_WARNINGS:
         return len(RULE_ORDER) + LAST_WARNINGS.index(finding.rule), -finding.weight
-    if finding.rule == database_rules.RULE and not finding.weight:  # the Service has no known caller
+    if finding.rule == database_rules.SEPARATE_DATABASES and not finding.weight:  # the Service has no known caller
         return len(RULE_ORDER), 0.0
     rule = single_point_rules.RULE if finding.rule == node_failure_rules.NODE_LOSS else finding.rule
     return RULE_ORDER.index(rule), -finding.weight

@@ -29,7 +29,7 @@ from gxsim.commands.changes.diff.finding_order import (
     order_findings,
 )
 from gxsim.commands.changes.diff.result import DiffResult
-from gxsim.commands.changes.review.base.edits import MINOR_FIELDS, ObjectEdits, at_path
+from gxsim.commands.changes.review.base.edits import MINOR_FIELDS, ObjectEdits
 from gxsim.commands.changes.review.base.object_changes import SENSITIVE_FIELDS, ObjectChange, is_public_kind
 from gxsim.commands.changes.review.findings import (
     ERROR,
@@ -52,6 +52,7 @@ from gxsim.loader.files.documents import dotted_path
 from gxsim.loader.objects.objects import pod_spec_path
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.cluster import SCALABLE_KINDS
+from gxsim.util.nested_fields import field_at
 from gxsim.util.units import counted, listed
 
 # Each trial repeats the whole review, so there are fewer of them than of the rollouts that other commands get.
@@ -220,9 +221,9 @@ def propose_old_values(finding: Finding, edits: ObjectEdits, changes: Sequence[O
     paths = _choose_paths(change, finding.path)
     if not 0 < len(paths) <= MAX_SETTINGS:
         return None
-    values = {path: at_path(old.value, path) for path in paths}
+    values = {path: field_at(old.value, *path) for path in paths}
     for path, value in values.items():
-        is_same_container = at_path(old.value, _name_path(path)) == at_path(new.value, _name_path(path))
+        is_same_container = field_at(old.value, *_name_path(path)) == field_at(new.value, *_name_path(path))
         if not (is_same_container and SENSITIVE_FIELDS.isdisjoint([*path, *_list_keys(value)])):
             return None
     options = tuple(_assign(change.key, path, value) for path, value in values.items())

@@ -495,7 +495,6 @@ CATALOGUE = {
         error="A metric is worse by more than its tolerance, or a case of the baseline is missing.",
     ),
 }
-RULES = {name: rule.description for name, rule in CATALOGUE.items()}
 
 
 class FindingRow(Row, frozen=True):
@@ -608,7 +607,7 @@ class Finding:
     object: str
     rule: str
     severity: str
-    before: str
+    before: str = ""
     after: str
     message: str
     summary: str
@@ -651,8 +650,13 @@ class Finding:
     def on(cls, key: Key, rule: str, severity: str, message: str, **fields: Any) -> Finding:
         """Return a finding on the present state of the object *key*, which is also its cause by default."""
         name = qualified_name(key)
-        defaults: dict[str, Any] = {"before": "", "after": message, "summary": f"{name}: {message}", "cause": key}
+        defaults: dict[str, Any] = {"after": message, "summary": f"{name}: {message}", "cause": key}
         return cls(object=name, rule=rule, severity=severity, message=message, **defaults | fields)
+
+    @classmethod
+    def on_workload(cls, key: Key, rule: str, severity: str, message: str, **fields: Any) -> Finding:
+        """Return a finding like ``on``, whose object is also the only workload that it affects."""
+        return cls.on(key, rule, severity, message, workloads=(key,), **fields)
 
     def with_severe_harm(self, harm: SevereHarm | None) -> Finding:
         """Return the finding as an error if the change itself does a severe *harm*, even one that any restart does."""
@@ -711,17 +715,8 @@ def unmatched_selector_finding(key: Key, subject: str, *, summary: str, workload
 
     *subject* names the selector in the message. *summary* names it together with its object.
     """
-    return Finding(
-        object=qualified_name(key),
-        rule=SELECTOR,
-        severity=WARNING,
-        before="",
-        after="no pod",
-        message=f"{subject} selects no pod",
-        summary=f"{summary} selects no pod",
-        cause=key,
-        workloads=workloads,
-    )
+    message, summary = f"{subject} selects no pod", f"{summary} selects no pod"
+    return Finding.on(key, SELECTOR, WARNING, message, after="no pod", summary=summary, workloads=workloads)
 
 
 def check_fail_on(fail_on: str) -> None:
@@ -743,6 +738,12 @@ def failing_rules(findings: Iterable[Finding], fail_on: str) -> set[str]:
 def has_failing_finding(findings: Iterable[Finding], fail_on: str) -> bool:
     """Return True if any finding fails the command under *fail_on*."""
     return bool(failing_rules(findings, fail_on))
+
+
+def find_unready_workloads(findings: Iterable[Finding]) -> set[Key]:
+    """Return the workloads whose pods, according to an error among *findings*, do not become Ready."""
+    errors = (finding for finding in findings if (finding.rule, finding.severity) == (NOT_READY, ERROR))
+    return {key for finding in errors for key in finding.workloads}
 
 
 def worst_verdict(findings: Iterable[Finding]) -> Verdict:
@@ -773,7 +774,7 @@ def _raises_limit(fix: object) -> TypeGuard[Proposal]:
 
 def rank_findings(findings: Iterable[Finding]) -> list[Finding]:
     """Sort *findings* by severity, then by damage and rule."""
-    rules = list(RULES)
+    rules = list(CATALOGUE)
 
     def rank(finding: Finding) -> tuple[int, int, int, float, str]:
         damage = finding.verdict if finding.rule == UNRENDERED else max(finding.verdict, Verdict.AT_RISK)

@@ -7,6 +7,7 @@ from typing import NamedTuple
 from gxsim.analysis.remediation.node_pressure import propose_for_condition
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.commands.changes.check.rules.hpa_rules import find_missing_requests
+from gxsim.commands.changes.check.rules.warning_sign_rules import measure_age_s
 from gxsim.commands.changes.review.base.inspection import Inspection
 from gxsim.commands.changes.review.findings import CONDITION, WARNING, Finding, Key, qualified_name
 from gxsim.kube.controllers.workloads.cron_schedule import Schedule
@@ -17,7 +18,6 @@ from gxsim.model.k8s.cluster import Workload
 from gxsim.model.k8s.conditions import EVICTED, FAILING, HPA, NODE, BadCondition, ReportedCondition
 from gxsim.model.k8s.eviction_message import OWN_LIMITS, EvictionCause, KubeletEviction, parse_eviction_message
 from gxsim.model.k8s.pod import Pod, PodTemplate
-from gxsim.simulation.bootstrap.snapshot import to_simulation_time_s
 from gxsim.util.units import counted, human_duration, listed
 
 RULE = CONDITION
@@ -91,7 +91,7 @@ def condition_findings(inspection: Inspection) -> Iterator[Finding]:
 def _build_finding(inspection: Inspection, report: _Report) -> Finding:
     bad, reason, message, since_unix_s = report.condition
     problem = f"{counted(report.pods, 'pod')} {bad.problem}" if report.pods else bad.problem
-    text, age_s = problem, _age_s(inspection, since_unix_s)
+    text, age_s = problem, measure_age_s(inspection.state, since_unix_s)
     if since_unix_s is not None and age_s >= 1:
         age = human_duration(age_s)
         text += f", last {age} before the snapshot" if report.pods else f" for {age}"
@@ -150,7 +150,7 @@ def _eviction_reports(inspection: Inspection) -> Iterator[_Report]:
     workloads = {workload.full_key: workload for workload in cluster.workloads}
     evictions = defaultdict[Key, list[tuple[ReportedCondition, Pod]]](list)
     for pod in (*cluster.pods, *cluster.pods_of_absent_nodes):
-        if pod.eviction and _age_s(inspection, pod.eviction.since_unix_s) <= RECENT_EVICTION_S:
+        if pod.eviction and measure_age_s(inspection.state, pod.eviction.since_unix_s) <= RECENT_EVICTION_S:
             owner = _find_top_owner(pod, workloads)
             if not (owner in workloads and _is_limit_raised(pod, workloads[owner].template)):
                 evictions[owner].append((pod.eviction, pod))
@@ -189,7 +189,7 @@ def _cron_job_reports(inspection: Inspection) -> Iterator[_Report]:
 
 def _is_failing(inspection: Inspection, cron_job: Workload, since_unix_s: float) -> bool:
     """Return True if several runs were due after *since_unix_s*, and the next one is due too."""
-    cron, age_s = cron_job.cron, _age_s(inspection, since_unix_s)
+    cron, age_s = cron_job.cron, measure_age_s(inspection.state, since_unix_s)
     if cron is None or cron.suspend or cron_job.last_schedule_unix_s is None or age_s < MIN_FAILING_S:
         return False
     try:
@@ -202,11 +202,6 @@ def _is_failing(inspection: Inspection, cron_job: Workload, since_unix_s: float)
         if due_unix_s - since_unix_s > age_s:
             return False
     return due_unix_s <= cron_job.last_schedule_unix_s or age_s > MAX_RUN_S
-
-
-def _age_s(inspection: Inspection, unix_s: float | None) -> float:
-    """Return how long before the snapshot *unix_s* was. An unknown time is long ago."""
-    return -to_simulation_time_s(inspection.state, unix_s)
 
 
 def _is_limit_raised(pod: Pod, template: PodTemplate) -> bool:

@@ -61,34 +61,30 @@ def _lost_data_finding(owner: Owner, coverage: DirectoryCoverage) -> Finding:
     text = f"no persistent volume covers {directory}, so each new pod starts without its data"
     if coverage.image_volume:
         text = f"its image declares the VOLUME {directory}, which containerd empties for each new container"
-    return Finding.on(
+    return Finding.on_workload(
         key,
         DATA_LOSS,
         WARNING,
         text,
         problem=f"no volume covers {directory}",
-        # The edit replaces the pods, which erases the only copy.
         fix=f"Back up the data of {owner.key}, mount a persistent volume at {directory}, and restore it",
         weight=1.0,  # before the losses in failures, which it explains
         path=locate_in_pod_spec(key, "containers").path,
-        workloads=(key,),
     )
 
 
 def _rejected_mount_finding(owner: Owner, coverage: DirectoryCoverage) -> Finding:
     key, mount = owner.workload.full_key, coverage.rejected_mount
-    return Finding.on(
+    return Finding.on_workload(
         key,
         NOT_READY,
         ERROR,
         f"its image keeps data in {coverage.directory}, and does not start with a volume at {mount}",
         summary=f"{owner.key} does not start with a volume at {mount}",
         problem=f"cannot start with a volume at {mount}",
-        # Moving the mount is not enough: the image also exits if it finds the data of an older version.
         fix=f"Dump any data of {owner.key} with the old image, and restore it to an empty volume at {dirname(mount)}",
         effect=Verdict.PERMANENT_OUTAGE,
         path=locate_in_pod_spec(key, "containers").path,
-        workloads=(key,),
     )
 
 
@@ -101,7 +97,7 @@ def _major_upgrades(change: ReviewedChange) -> Iterator[Finding]:
             continue
         if any(has_persistent_data(change.old.state, pod) for pod in change.old.pods[key]):
             name = qualified_name(key)
-            yield Finding.on(
+            yield Finding.on_workload(
                 key,
                 NOT_READY,
                 WARNING,
@@ -110,7 +106,6 @@ def _major_upgrades(change: ReviewedChange) -> Iterator[Finding]:
                 after=str(after),
                 fix=f"Dump the data of {name} with the old image, and restore it to an empty volume",
                 path=locate_in_pod_spec(key, "containers").path,
-                workloads=(key,),
             ).with_severe_harm(SevereHarm.ENDLESS_OUTAGE)
 
 
@@ -127,7 +122,7 @@ def _start_deadlocks(state: ClusterState) -> Iterator[Finding]:
         if store.peer_need is PeerNeed.NONE or owner.replicas < 2 or owner.workload.pod_management_policy == "Parallel":
             continue
         key = owner.workload.full_key
-        deadlock = Finding.on(
+        deadlock = Finding.on_workload(
             key,
             STARTUP_CYCLE,
             WARNING,
@@ -135,7 +130,6 @@ def _start_deadlocks(state: ClusterState) -> Iterator[Finding]:
             problem="deadlock after a full stop: OrderedReady",
             fix=f"Recreate {owner.key} with podManagementPolicy: Parallel (--cascade=orphan keeps its pods)",
             path=("spec", "podManagementPolicy"),
-            workloads=(key,),
             obstacle="startup deadlock",
         )
         yield _as_doubt(deadlock) if store.peer_need is PeerNeed.UNKNOWN else deadlock

@@ -24,7 +24,9 @@ def dns_name_findings(inspection: Inspection) -> Iterator[Finding]:
     references = _references(inspection.side)
     for key, owner in inspection.active_workloads.items():
         for reference, service in _unresolved(references, owner.workload.template):
-            yield from map(inspection.with_cause_location, _findings(inspection.side, key, reference, service))
+            yield from map(
+                inspection.with_cause_location, _unknown_host_findings(inspection.side, key, reference, service)
+            )
 
 
 def new_dns_name_findings(change: ReviewedChange) -> Iterator[Finding]:
@@ -42,12 +44,11 @@ def new_dns_name_findings(change: ReviewedChange) -> Iterator[Finding]:
         for reference, service in hosts:
             if reference.name in known or service.key in old_services:
                 continue
-            dependencies = get_graph(change.old.state, change.old.placed.case.model).direct_dependencies(
-                Vertex(*change.old_key(key))
-            )
+            graph = get_graph(change.old.state, change.old.placed.case.model)
+            dependencies = graph.direct_dependencies(Vertex(*change.old_key(key)))
             needed = [dependency.target.key for dependency in dependencies if dependency.target.kind == SERVICE]
             settings = [edited for edited in change.edits if edited[0] in CONFIG_KINDS and edited[1] == key[1]]
-            for finding in _findings(change.new, key, reference, service, needed):
+            for finding in _unknown_host_findings(change.new, key, reference, service, needed):
                 yield replace(finding, cause=change.edits.first((key, *settings)))
 
 
@@ -58,15 +59,12 @@ def _references(side: ClusterView) -> ReferenceFinder:
 def _unresolved(references: ReferenceFinder, template: PodTemplate) -> Iterator[tuple[Reference, Vertex]]:
     """Yield each cluster DNS name in *template* that matches no Service, with the Service that it would name."""
     for reference in references.find(template):
-        if (
-            not reference.namespace
-            and reference.kind != TELEMETRY
-            and (service := parse_service_host(reference.name)[0])
-        ):
+        is_unresolved = not reference.namespace and reference.kind != TELEMETRY
+        if is_unresolved and (service := parse_service_host(reference.name)[0]):
             yield reference, service
 
 
-def _findings(
+def _unknown_host_findings(
     side: ClusterView, key: Key, reference: Reference, target: Vertex, needed: Sequence[str] = ()
 ) -> Iterator[Finding]:
     """Yield a finding if the workload *key* calls the missing Service *target* and a likely intended one exists.
@@ -81,7 +79,7 @@ def _findings(
     replaced = next((name for name in needed if name in similar), "")
     what = f"{target.name}.{target.namespace}, which {'does not exist' if replaced else 'is not in the input'}"
     instead = f"it depends on Service {replaced}" if replaced else f"did you mean Service {similar[0]}?"
-    yield Finding.on(
+    yield Finding.on_workload(
         key,
         NO_ENDPOINT,
         ERROR if replaced else WARNING,
@@ -91,6 +89,5 @@ def _findings(
         before=replaced,
         after=f"no Service {target.key}",
         summary=f"{qualified_name(key)} calls {what}",
-        workloads=(key,),
         root_cause=target,
     )

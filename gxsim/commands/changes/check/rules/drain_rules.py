@@ -40,19 +40,17 @@ def drain_findings(inspection: Inspection) -> Iterator[Finding]:
             severity, text, why = blocker
             nodes = set(side.state.pod_node[pods].tolist()) - {PENDING}
             name = qualified_name(key)
-            finding = Finding(
-                object=name,
-                rule=RULE,
-                severity=severity,
-                before="",
+            finding = Finding.on_workload(
+                key,
+                RULE,
+                severity,
+                f"{text} ({why})",
                 after=coverage.limit_text,
-                message=f"{text} ({why})",
                 summary=f"a PDB blocks the eviction of {deployments.get(name, name)}",
                 problem="PDB blocks every drain of its node" if severity == ERROR else "PDB blocks drains at times",
                 fix=find_pdb_fix(side, key, coverage),
                 cause=coverage.keys[0],
                 root_cause=coverage.keys[0],
-                workloads=(key,),
                 weight=len(nodes) or coverage.pods,
             )
             field = "selector" if coverage.is_ambiguous else pdb_limit(coverage.pdbs[0])[0]

@@ -32,7 +32,7 @@ from gxsim.analysis.state.unready_pods import explain_unready
 from gxsim.commands.changes.check.rules.single_point_rules import describe_impact, name_hosts
 from gxsim.commands.changes.review.base.assumed_cluster import UNLESS_NODE_LOCAL, is_multi_attach_assumed
 from gxsim.commands.changes.review.base.inspection import Inspection
-from gxsim.commands.changes.review.base.next_pod import SurgeCheck
+from gxsim.commands.changes.review.base.next_pod import needs_surge
 from gxsim.commands.changes.review.findings import (
     ERROR,
     NO_ENDPOINT,
@@ -113,7 +113,7 @@ def health_findings(inspection: Inspection) -> Iterator[Finding]:
         for problem, pods in counts.items():
             if problem.severity:
                 subject = counted(pods, "pod") if pods else "new pods"
-                finding = Finding.on(
+                finding = Finding.on_workload(
                     workload,
                     NOT_READY,
                     problem.severity,
@@ -122,7 +122,6 @@ def health_findings(inspection: Inspection) -> Iterator[Finding]:
                     why=problem.full_why,
                     explanation=problem.explanation,
                     fix=problem.fix,
-                    workloads=(workload,),
                     weight=pods,
                     effect=Verdict.DEGRADED,
                     root_cause=problem.root_cause or workload,
@@ -139,7 +138,7 @@ def _job_findings(inspection: Inspection, reported: Container[Key]) -> Iterator[
         has_own_rule = fit.is_rejected and key in inspection.future_jobs  # the rules on admission and quotas
         if key not in reported and not has_own_rule:
             text, fix = describe_job_fit(fit), describe_job_fix(fit)
-            finding = Finding.on(key, NOT_READY, WARNING, text, why=fit.why, fix=fix, workloads=(key,), root_cause=key)
+            finding = Finding.on_workload(key, NOT_READY, WARNING, text, why=fit.why, fix=fix, root_cause=key)
             yield inspection.with_location(finding, [ObjectField(key)])
 
 
@@ -466,7 +465,7 @@ class _PodDiagnoser:
     def _find_surging_workload(self, pod: int) -> Workload | None:
         """Return the Deployment of the Pending *pod* if all its replicas run, and its rollout waits for this one."""
         side, key = self._inspection.side, workload_key(self._state, pod)
-        if not self._surges.needs_surge(key):
+        if not needs_surge(side, key):
             return None
         owner = side.workloads[key]
         return owner.workload if self._state.pod_ready[side.pods[key]].sum() >= owner.replicas else None
@@ -524,10 +523,6 @@ class _PodDiagnoser:
         state = self._state
         terminating = np.flatnonzero(state.pod_exists & state.pod_terminating).tolist()
         return {workload_key(state, pod) for pod in terminating if state.details.pod_stuck[pod]}
-
-    @cached_property
-    def _surges(self) -> SurgeCheck:
-        return SurgeCheck(self._inspection.side)
 
     @cached_property
     def _framework(self) -> Framework:

@@ -73,7 +73,7 @@ def _missing_request_finding(key: Key, missing: MissingRequest, cause: Key | Non
         why = f"its pods have no container {metric.container}"
         fix = f"Correct the container in the metrics of HPA {hpa.key}"
     problem = f"HPA cannot scale on {resource}"
-    return Finding.on(
+    return Finding.on_workload(
         key,
         CONDITION,
         WARNING,
@@ -83,7 +83,6 @@ def _missing_request_finding(key: Key, missing: MissingRequest, cause: Key | Non
         fix=fix,
         cause=cause,
         path=(*pod_spec_path(key[0]), "containers") if cause == key else (),
-        workloads=(key,),
     )
 
 
@@ -96,7 +95,7 @@ def _rival_findings(change: ReviewedChange) -> Iterator[Finding]:
     for key, names in _list_hpa_names(change.new).items():
         if len(names) > 1 and len(old.get(change.old_key(key), ())) <= 1:
             problem = f"HPAs {listed(names, 3)} block each other"
-            yield Finding.on(
+            yield Finding.on_workload(
                 key,
                 CONDITION,
                 WARNING,
@@ -104,7 +103,6 @@ def _rival_findings(change: ReviewedChange) -> Iterator[Finding]:
                 problem=problem,
                 fix=f"Keep one HPA for {key[1]}/{key[2]}, with all the metrics",
                 cause=change.edits.first((AUTOSCALER, key[1], name) for name in names),
-                workloads=(key,),
             )
 
 
@@ -124,7 +122,7 @@ def _shared_volume_findings(change: ReviewedChange) -> Iterator[Finding]:
             continue
         is_assumed = is_multi_attach_assumed(change.sides.new.cluster, change.new.workloads[key].workload.template)
         problem = "pods that its HPA adds can get a Multi-Attach error"
-        yield Finding.on(
+        yield Finding.on_workload(
             key,
             CONDITION,
             WARNING,
@@ -132,7 +130,6 @@ def _shared_volume_findings(change: ReviewedChange) -> Iterator[Finding]:
             problem=problem,
             fix=f"Remove HPA {hpa.key}, or give {key[1]}/{key[2]} a ReadWriteMany PVC if its pods can share their data",
             cause=change.edits.first([(AUTOSCALER, key[1], hpa.name), key]),
-            workloads=(key,),
         )
 
 

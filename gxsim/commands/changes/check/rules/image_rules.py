@@ -28,9 +28,8 @@ def image_findings(inspection: Inspection) -> Iterator[Finding]:
     for pod in np.flatnonzero(state.pod_active & (state.pod_node != PENDING) & unpulled[state.pod_template]).tolist():
         pods_by_workload[workload_key(state, pod)].append(pod)
     for workload, pods in sorted(pods_by_workload.items()):
-        if finding := _missing_image_finding(inspection, workload, pods) or _no_failover_finding(
-            inspection, workload, pods
-        ):
+        finding = _missing_image_finding(inspection, workload, pods) or _no_failover_finding(inspection, workload, pods)
+        if finding:
             yield inspection.with_location(finding, [locate_in_pod_spec(workload, "containers"), ObjectField(workload)])
 
 
@@ -76,16 +75,13 @@ def _no_failover_finding(inspection: Inspection, workload: Key, pods: list[int])
 
 def _finding(workload: Key, severity: str, what: str, reason: str) -> Finding:
     """Build a finding on an image of *workload*. *what* states the effect, and *reason* its cause."""
-    return Finding(
-        object=qualified_name(workload),
-        rule=RULE,
-        severity=severity,
-        before="",
+    return Finding.on_workload(
+        workload,
+        RULE,
+        severity,
+        f"{what}: {reason}",
         after=reason,
-        message=f"{what}: {reason}",
         summary=f"{qualified_name(workload)}: {what}",
         fix=f"Push the image of {qualified_name(workload)} to a registry, and allow pulling it",
-        cause=workload,
         path=locate_in_pod_spec(workload, "containers").path,
-        workloads=(workload,),
     )

@@ -3,7 +3,9 @@
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import cache, partial
+from itertools import product
 
+from gxsim.analysis.outage.cluster_network import policy_key
 from gxsim.analysis.state.selector_index import LabelledObject, Namespaces, format_selector
 from gxsim.commands.changes.check.rules.selector_checker import (
     HARMLESS,
@@ -15,7 +17,6 @@ from gxsim.commands.changes.check.rules.selector_checker import (
     SelectorResults,
     describe_missing_port,
 )
-from gxsim.commands.changes.review.base.edits import at_path
 from gxsim.commands.changes.review.findings import FieldPath, Finding, Key, qualified_name
 from gxsim.loader.objects.network_policies import PEERS
 from gxsim.loader.source_locations import ObjectField
@@ -44,7 +45,7 @@ def check_network_policies(checker: SelectorChecker) -> SelectorResults:
     policies = [policy for policy in checker.cluster.network_policies if policy.tier != CNI_TIER]
     missed_name = cache(partial(_find_missing_port, checker))
     for policy in policies:
-        key = _key(policy)
+        key = policy_key(policy)
         place = ObjectField(key, ("spec", "podSelector" if policy.tier == NAMESPACED else "subject"))
         if unmatched := _find_miss(checker, key, policy.subject, checker.pods.with_same_name(key)):
             meant = unmatched[1].near if unmatched[1].is_mistake else None
@@ -60,10 +61,6 @@ def check_network_policies(checker: SelectorChecker) -> SelectorResults:
                 ports = ObjectField(key, ("spec", side, index, "ports"))
                 yield from _check_named_ports(checker, ports, rule, targets=targets, missed_name=missed_name)
     yield from _check_allow_all(checker, [policy for policy in policies if policy.tier == NAMESPACED])
-
-
-def _key(policy: NetworkPolicy) -> Key:
-    return policy.kind, policy.namespace, policy.name
 
 
 def _namespaces(checker: SelectorChecker, selection: PodSelection) -> Namespaces:
@@ -106,9 +103,8 @@ def _unmatched_result(
 
 def _check_peers(checker: SelectorChecker, policy: NetworkPolicy, rule: PolicyRule, path: FieldPath) -> SelectorResults:
     """Check each pod peer of *rule*, whose list of peers is at *path* in the policy."""
-    key, peers = _key(policy), rule.peers.pods if rule.peers else ()
-    document = checker.inspection.documents.get(key)
-    written = (at_path(document.value, path) if document else None) or ()
+    key, peers = policy_key(policy), rule.peers.pods if rule.peers else ()
+    written = checker.inspection.read_field(key, *path) or ()
     positions = [
         index
         for index, entry in enumerate(written)
@@ -119,11 +115,9 @@ def _check_peers(checker: SelectorChecker, policy: NetworkPolicy, rule: PolicyRu
         if unmatched := _find_miss(checker, key, peer):
             meant = unmatched[1].near if unmatched[1].is_mistake else None
             verb = "allow" if rule.action == ACCEPT else "apply to"
-            effect = (
-                f"it does not {verb} {qualified_name(meant.member.key)}"
-                if meant
-                else f"this peer does not {verb} any connection"
-            )
+            effect = f"this peer does not {verb} any connection"
+            if meant:
+                effect = f"it does not {verb} {qualified_name(meant.member.key)}"
             weight = (OUTAGE if rule.action == ACCEPT else UNPROTECTED) if meant else HARMLESS
             if peer.namespace and (open_namespace := _find_split_peer(checker, peer, peers)):
                 effect = (
@@ -159,10 +153,8 @@ def _check_named_ports(
     """
     for index, port in enumerate(rule.ports):
         missed, doubt = missed_name(targets, port) if port.name else ("", "")
-        port_place, what = (
-            ObjectField(place.key, (*place.path, index)),
-            f"no target of {rule.path} has a port named {port.name}",
-        )
+        port_place = ObjectField(place.key, (*place.path, index))
+        what = f"no target of {rule.path} has a port named {port.name}"
         if doubt:
             yield checker.inconclusive_note(port_place, what, doubt)
         elif missed:
@@ -187,18 +179,15 @@ def _find_missing_port(checker: SelectorChecker, targets: Targets, port: PolicyP
 def _check_allow_all(checker: SelectorChecker, policies: Sequence[NetworkPolicy]) -> Iterator[Finding]:
     """Warn of allow-all rules for a whole namespace that override restrictive policies in it."""
     restricting: Mapping[tuple[str, str], list[str]] = defaultdict(list)
-    for policy, direction in (
-        (policy, direction) for policy in policies for direction in PEERS if policy.restricts(direction)
-    ):
-        restricting[policy.namespace, direction].append(policy.name)
-    for policy, direction in (
-        (policy, direction) for policy in policies if not policy.subject.pods.requirements for direction in PEERS
-    ):
+    for policy, direction in product(policies, PEERS):
+        if policy.restricts(direction):
+            restricting[policy.namespace, direction].append(policy.name)
+    for policy, direction in product((policy for policy in policies if not policy.subject.pods.requirements), PEERS):
         for index, rule in enumerate(policy.rules(direction) or ()):
             if rule.peers is None and not rule.ports and (others := restricting[policy.namespace, direction]):
                 what = f"{rule.path} allows all traffic in the namespace"
                 details = f", which overrides {listed(others, 3)}"
                 fix = f"Restrict or delete {rule.path} of {policy.title}"
                 yield checker.finding(
-                    ObjectField(_key(policy), ("spec", direction, index)), what, details, HARMLESS, fix=fix
+                    ObjectField(policy_key(policy), ("spec", direction, index)), what, details, HARMLESS, fix=fix
                 )

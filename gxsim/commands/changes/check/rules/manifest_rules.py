@@ -6,7 +6,6 @@ from dataclasses import replace
 
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.placement.place import Placed
-from gxsim.commands.changes.review.base.edits import at_path
 from gxsim.commands.changes.review.base.inspection import Inspection
 from gxsim.commands.changes.review.findings import ERROR, NOT_JUDGED, WARNING, FieldPath, Finding, Key, qualified_name
 from gxsim.kube.apiserver.decoding import drop_unknown_fields
@@ -20,6 +19,7 @@ from gxsim.loader.control_plane.releases import DEFAULT_RELEASE, detect_release
 from gxsim.loader.files.documents import Document, dotted_path, split_path
 from gxsim.loader.render.placeholders import missing_variables
 from gxsim.model.base.origin import DeployTool, OwningRelease
+from gxsim.util.nested_fields import field_at
 from gxsim.util.units import listed
 
 RULE = "refused"
@@ -93,7 +93,7 @@ def find_rejected(inspection: Inspection) -> dict[Key, RejectedUpdate]:
 
 def _is_left_out_otherwise(inspection: Inspection, key: Key, pod: Document) -> bool:
     """Return True if the pod's node is not in the input, or the rule ``pod-security`` reports the pod."""
-    node = at_path(pod.value, ("spec", "nodeName"))
+    node = field_at(pod.value, "spec", "nodeName")
     if isinstance(node, str) and node and node not in inspection.state.node_index:
         return True
     return bool(enforced_standard(inspection.cluster, key[1]).violations(pod.value, inspection.minor))
@@ -107,20 +107,18 @@ def rejection_finding(key: Key, update: RejectedUpdate) -> Finding:
     if update.is_forbidden_edit:
         problem, field = f"the {key[0]} cannot be updated", dotted_path(update.field_path)
         fix = f"Revert the edit to {field} of {qualified_name(key)}, or migrate to a new {key[0]}"
-    return Finding(
-        object=qualified_name(key),
-        rule=RULE,
-        severity=ERROR,
+    return Finding.on_workload(
+        key,
+        RULE,
+        ERROR,
+        f"the API server rejects {subject}the {key[0]}: {update.why.rstrip('.')}",
         before="accepted" if update.exists else "",
         after="refused",
-        message=f"the API server rejects {subject}the {key[0]}: {update.why.rstrip('.')}",
         summary=f"the API server rejects {subject}{update.subject}",
         problem=problem,
         fix=fix,
-        cause=key,
         path=update.field_path if is_in_spec else (),
         effect=Verdict.BLOCKED,
-        workloads=(key,),
     )
 
 
@@ -131,17 +129,16 @@ def _finding(
 
     *states* are the values before and after, and *text* is the message.
     """
-    return Finding(
-        object=qualified_name(key),
-        rule=RULE,
-        severity=severity,
+    return Finding.on(
+        key,
+        RULE,
+        severity,
+        text,
         before=states[0],
         after=states[1],
-        message=text,
         summary=f"{key[0]} {qualified_name(key)} {summary}",
         problem=summary,
         fix=fix,
-        cause=key,
         path=path,
         effect=Verdict.BLOCKED,
     )
@@ -153,10 +150,8 @@ def api_version_findings(placed: Placed, key: Key, version: str, *, before: str,
     If the cluster's release is unknown, a recent one is assumed. A removed *version* is then only a warning if it
     *is_in_use*.
     """
-    minor, current = (
-        REMOVED_IN.get(f"{version} {key[0]}", REMOVED_IN.get(version)),
-        current_api_version(version, key[0]),
-    )
+    minor = REMOVED_IN.get(f"{version} {key[0]}", REMOVED_IN.get(version))
+    current = current_api_version(version, key[0])
     instead = f"; use {current}" if current != version else ""
     if minor:
         cluster = detect_release(placed.case.model, placed.state.nodes)

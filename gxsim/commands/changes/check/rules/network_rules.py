@@ -27,13 +27,8 @@ def denied_dependency_findings(inspection: Inspection) -> Iterator[Finding]:
     failing = set(find_down_by_policy(graph)) if groups else set()
     for (policy, name), dependencies in groups.items():
         denied = [dependency for dependency in dependencies if graph.restrictions.denied[dependency].state == FAILS]
-        down = [
-            vertex
-            for vertex in graph.with_dependents(
-                dependency.source for dependency in denied if dependency.source in failing
-            )
-            if vertex in failing
-        ]
+        sources = (dependency.source for dependency in denied if dependency.source in failing)
+        down = [vertex for vertex in graph.with_dependents(sources) if vertex in failing]
         is_required = any(
             dependency.is_certain and dependency.kind != TELEMETRY and not dependency.group for dependency in denied
         )
@@ -43,7 +38,6 @@ def denied_dependency_findings(inspection: Inspection) -> Iterator[Finding]:
             object=name,
             rule=CONNECTION,
             severity=ERROR if down or is_required else WARNING,
-            before="",
             after="denied" if denied else "denied in part",
             message=_with_impact("; ".join(reasons), impact),
             problem=f"NetworkPolicy {policy.name} denies a dependency",
@@ -77,7 +71,6 @@ def partitioned_group_findings(inspection: Inspection) -> Iterator[Finding]:
             object=group.key,
             rule=CONNECTION,
             severity=ERROR if fails else WARNING,
-            before="",
             after="no majority" if fails else "fewer members",
             message=_with_impact(why, impact),
             problem="NetworkPolicy partitions the members",

@@ -194,7 +194,6 @@ def spare_capacity_findings(inspection: Inspection) -> Iterator[Finding]:
         object=CLUSTER,
         rule=CAPACITY,
         severity=WARNING,
-        before="",
         after=str(len(shortages[worst])),
         message=message,
         problem=problem,
@@ -215,42 +214,37 @@ def _find_shortages(inspection: Inspection, failures: Iterable[Nodes]) -> dict[s
     for (node,) in failures:
         after = inspection.side.fail_nodes((node,))
         after = replace(after, pending=tuple(pending_despite_pools(after, profile)))
-        state, design = after.state, _DesignCheck(after.state, profile)
+        state = after.state
         causes = [
             Unschedulable.of_pod(state, decision.pod, decision.fit_error, (node,))
             for decision in list_unplaced_pods(after)
-            if decision.fit_error and not design.is_meant_to_wait(decision.pod, decision.fit_error)
+            if decision.fit_error and not _is_meant_to_wait(state, profile, decision.pod, decision.fit_error)
         ]
         if causes:
             shortages[inspection.state.nodes[node].name] = causes
     return shortages
 
 
-class _DesignCheck:
-    """Tells whether a Pending pod only follows its own rules, such as one pod per node."""
+def _is_meant_to_wait(state: ClusterState, profile: SchedulerProfile, pod: int, error: FitError) -> bool:
+    """Return True for a placeholder, and for a pod that only follows its own rules, such as one pod per node.
 
-    def __init__(self, state: ClusterState, profile: SchedulerProfile):
-        self._state, self._profile = state, profile
+    Unlike anti-affinity, a spread is not meant to keep pods Pending. It does so if the failed node still counts.
+    """
 
-    def is_meant_to_wait(self, pod: int, error: FitError) -> bool:
-        """Return True for a placeholder, and for a pod that neither capacity nor a topology spread holds back.
+    def fits_without(*disabled: str) -> bool:
+        filters = tuple(name for name in enabled_filters(profile) if name not in disabled)
+        return bool(Framework(state, replace(profile, filters=filters)).feasible(pod).any())
 
-        Unlike anti-affinity, a spread is not meant to keep pods Pending. It does so if the failed node still counts.
-        """
-        if self._state.template_of(pod).priority < 0:
-            return True
-        if _shortages(error):
-            return False
-        # A second blocker must not hide the first, so the nodes that the pod may use need room apart from its rules.
-        is_eligible = self._run_filters(pod, without=(*SEPARATING_FILTERS, *CAPACITY_FILTERS))
-        # A spread takes no room. Where anti-affinity leaves no node either, the pod would wait without it too.
-        has_room = self._run_filters(pod, without=(*SEPARATING_FILTERS, PodTopologySpread.name))
-        is_allowed = self._run_filters(pod, without=CAPACITY_FILTERS)
-        return not is_eligible or (has_room and not is_allowed)
-
-    def _run_filters(self, pod: int, without: Sequence[str]) -> bool:
-        filters = tuple(name for name in enabled_filters(self._profile) if name not in without)
-        return bool(Framework(self._state, replace(self._profile, filters=filters)).feasible(pod).any())
+    if state.template_of(pod).priority < 0:
+        return True
+    if _shortages(error):
+        return False
+    # A second blocker must not hide the first, so the nodes that the pod may use need room apart from its rules.
+    is_eligible = fits_without(*SEPARATING_FILTERS, *CAPACITY_FILTERS)
+    # A spread takes no room. Where anti-affinity leaves no node either, the pod would wait without it too.
+    has_room = fits_without(*SEPARATING_FILTERS, PodTopologySpread.name)
+    is_allowed = fits_without(*CAPACITY_FILTERS)
+    return not is_eligible or (has_room and not is_allowed)
 
 
 def _shortages(error: FitError | None) -> list[str]:

@@ -14,7 +14,7 @@ from gxsim.analysis.outage.impact import Impact, is_election
 from gxsim.analysis.runs.failures import BEGIN_S
 from gxsim.analysis.runs.runner import CompletedRun, RunSpec, SimulationStart, create_simulation
 from gxsim.analysis.runs.work_budget import WorkBudget, estimate_work
-from gxsim.commands.changes.review.base.edits import at_path
+from gxsim.commands.changes.check.rules.drain_rules import RULE
 from gxsim.commands.changes.review.base.inspection import Inspection
 from gxsim.commands.changes.review.base.pdb_status import PdbCoverage, pod_pdb_coverage
 from gxsim.commands.changes.review.findings import WARNING, Finding, Key, qualified_name
@@ -29,10 +29,10 @@ from gxsim.simulation.dependencies.graph import Vertex
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.drift import DriftReplacement, ExpiryReplacement
 from gxsim.simulation.upgrade import RollingUpgrade
+from gxsim.util.nested_fields import field_at
 from gxsim.util.rng import Streams
 from gxsim.util.units import counted, human_duration
 
-RULE = "drain"
 LATEST = "@latest"  # such an alias follows each AMI release (karpenter.sh/docs/tasks/managing-amis)
 
 
@@ -66,6 +66,7 @@ class Unprotected(NamedTuple):
     """A replicated Service, workload or quorum whose PDBs allow the eviction of more *pods* than it can spare."""
 
     subject: Vertex
+    workload: Key
     pods: Sequence[int]
     coverage: PdbCoverage
 
@@ -74,18 +75,17 @@ def node_replacement_findings(inspection: Inspection) -> Iterator[Finding]:
     """Warn of each replicated workload that a new node image, node expiry or an upgrade takes down."""
     budget, reported, skipped = WorkBudget(), set[Key](), set[Key]()
     for replacement in _list_replacements(inspection) if inspection.has_all_nodes else ():
-        candidates = _find_unprotected(inspection, replacement)
-        candidates = [entry for entry in candidates if _workload_of(inspection, entry) not in reported]
+        candidates = [entry for entry in _find_unprotected(inspection, replacement) if entry.workload not in reported]
         if not candidates:
             continue
         nodes = _choose_nodes(inspection, candidates, budget)
         impacts = _rehearse(inspection, replacement, nodes)
         down = {impact.vertex: impact for impact in impacts if impact.is_felt and impact.outage}
         for candidate in candidates:
-            key, impact = _workload_of(inspection, candidate), down.get(candidate.subject)
+            key, impact = candidate.workload, down.get(candidate.subject)
             if impact and impact.outage and impact.outage.is_direct and not is_election(impact):
                 if key not in reported:
-                    yield _finding(inspection, replacement, candidate, impact)
+                    yield _replacement_finding(inspection, replacement, candidate, impact)
                 reported.add(key)
             elif not set(inspection.state.pod_node[candidate.pods].tolist()) <= set(nodes):
                 skipped.add(key)
@@ -113,10 +113,9 @@ def _list_replacements(inspection: Inspection) -> Iterator[Replacement]:
 
 def _find_floating_image(inspection: Inspection, pool: NodePool) -> str:
     """Return the alias or name pattern by which the EC2NodeClass of *pool* selects future AMIs, or ""."""
-    document = inspection.documents.get(("EC2NodeClass", "", pool.node_class))
-    terms = at_path(document.value, ("spec", "amiSelectorTerms")) if document else None
+    terms = inspection.read_field(("EC2NodeClass", "", pool.node_class), "spec", "amiSelectorTerms")
     for term in terms if isinstance(terms, list) else ():
-        alias, name = (str(at_path(term, (field,)) or "") for field in ("alias", "name"))
+        alias, name = (str(field_at(term, field) or "") for field in ("alias", "name"))
         if alias.endswith(LATEST) or "*" in name:
             return alias or name
     return ""
@@ -133,7 +132,7 @@ def _find_unprotected(inspection: Inspection, replacement: Replacement) -> list[
             continue
         coverage = pod_pdb_coverage(inspection.side, list(members))
         if coverage.allowed > spare and not inspection.side.classifier.is_background(subject):
-            unprotected.append(Unprotected(subject, pods, coverage))
+            unprotected.append(Unprotected(subject, points.workloads[pods[0]], pods, coverage))
 
     def rank(entry: Unprotected) -> tuple[bool, float, int]:
         containers = state.template_of(entry.pods[0]).containers
@@ -142,10 +141,6 @@ def _find_unprotected(inspection: Inspection, replacement: Replacement) -> list[
         return nodes > 1, -sum(probe.initial_delay_s for probe in probes if probe) / nodes, nodes
 
     return sorted(unprotected, key=lambda entry: (rank(entry), entry.subject))
-
-
-def _workload_of(inspection: Inspection, entry: Unprotected) -> Key:
-    return inspection.single_points.workloads[entry.pods[0]]
 
 
 def _choose_nodes(inspection: Inspection, candidates: Sequence[Unprotected], budget: WorkBudget) -> list[int]:
@@ -200,17 +195,18 @@ def _plan_operator(
 
 def _creation_time_s(inspection: Inspection, node: str) -> float:
     """Return when *node* was created. Nodes without a timestamp are assumed to be of one age."""
-    document = inspection.documents.get(("Node", "", node))
-    timestamp = at_path(document.value, ("metadata", "creationTimestamp")) if document else None
+    timestamp = inspection.read_field(("Node", "", node), "metadata", "creationTimestamp")
     return (epoch_s(str(timestamp)) or 0.0) if timestamp else 0.0
 
 
-def _finding(inspection: Inspection, replacement: Replacement, entry: Unprotected, impact: Impact) -> Finding:
-    key, pdbs = _workload_of(inspection, entry), entry.coverage.pdbs
+def _replacement_finding(
+    inspection: Inspection, replacement: Replacement, entry: Unprotected, impact: Impact
+) -> Finding:
+    key, pdbs = entry.workload, entry.coverage.pdbs
     name, event = qualified_name(key), replacement.title
     duration = "until repaired" if impact.is_permanent else f"for {human_duration(round(impact.observed_s))}"
     limit = f"PDB {pdbs[0].name} allows too many evictions" if pdbs else "Without a PDB, all its pods are evicted"
-    finding = Finding.on(
+    finding = Finding.on_workload(
         key,
         RULE,
         WARNING,
@@ -220,7 +216,6 @@ def _finding(inspection: Inspection, replacement: Replacement, entry: Unprotecte
         problem=f"down {duration} when its nodes are replaced",
         explanation=f"The nodes of pool {replacement.pool.family} are replaced with {event}. {limit} at once.",
         fix=f"Set maxUnavailable: 1 in PDB {pdbs[0].name}" if pdbs else f"Add a PDB with maxUnavailable: 1 for {name}",
-        workloads=(key,),
         weight=impact.observed_s,
         impacts=(impact,),
         failure=Disruption.DRAIN,

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from typing import Any
 
 from gxsim.analysis.outage.impact import ImpactClass
 from gxsim.analysis.placement.later_pods import WorkloadPeak, find_peaks
@@ -98,13 +99,13 @@ def _shortage_finding(fit: PeakFit, severity: str) -> Finding:
     else:
         problem = "no pod fits"
     text = f"{_describe_peak(peak)}, {problem}"
-    return replace(_build_finding(fit, severity, text), why="" if fit.displaced else fit.why, problem=text)
+    return _build_finding(fit, severity, text, why="" if fit.displaced else fit.why, problem=text)
 
 
-def _build_finding(fit: PeakFit, severity: str, message: str) -> Finding:
+def _build_finding(fit: PeakFit, severity: str, message: str, **fields: Any) -> Finding:
     key = fit.peak.workload.full_key
     cause, path = _locate_maximum(fit.peak)
-    return Finding.on(key, PEAK, severity, message, cause=cause, path=path, workloads=(key,), fix=_describe_fix(fit))
+    return Finding.on_workload(key, PEAK, severity, message, cause=cause, path=path, fix=_describe_fix(fit), **fields)
 
 
 def _describe_peak(peak: WorkloadPeak) -> str:

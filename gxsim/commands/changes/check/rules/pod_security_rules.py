@@ -43,16 +43,9 @@ def pod_security_findings(inspection: Inspection) -> Iterator[Finding]:
             standard = enforced_standard(inspection.cluster, group.namespace)
             effect = "cannot restart" if group.pods else "cannot start"
             yield _workload_finding(inspection, rejected, ERROR, f"{effect} under the {standard.level} level")
-        elif not group.is_shipped and (
-            baseline_failures := [failure for failure in failures if failure.violation.level == BASELINE]
-        ):
-            add_on = classify_add_on(group)
-            yield _workload_finding(
-                inspection,
-                baseline_failures,
-                INFO if add_on in NEEDS_HOST_ACCESS else WARNING,
-                "violate the baseline level",
-            )
+        elif not group.is_shipped and (failed := [item for item in failures if item.violation.level == BASELINE]):
+            severity = INFO if classify_add_on(group) in NEEDS_HOST_ACCESS else WARNING
+            yield _workload_finding(inspection, failed, severity, "violate the baseline level")
 
 
 def rejected_pod_findings(inspection: Inspection) -> Iterator[Finding]:
@@ -78,16 +71,14 @@ def _finding(key: Key, violations: list[PodViolation], severity: str, what: str)
     *what* completes a sentence that starts with "pods", such as "cannot start under the restricted level".
     """
     reasons = listed([violation.reason for violation in violations])
-    return Finding(
-        object=qualified_name(key),
-        rule=RULE,
-        severity=severity,
-        before="",
+    return Finding.on(
+        key,
+        RULE,
+        severity,
+        f"pods {what}: {reasons} (see {violations[0].path})",
         after=reasons,
-        message=f"pods {what}: {reasons} (see {violations[0].path})",
         problem=f"pods {what}",
         summary=f"the pods of {qualified_name(key)} {what}",
-        cause=key,
         root_cause=key if severity == ERROR else None,
     )
 

@@ -24,17 +24,16 @@ def quorum_domain_findings(inspection: Inspection, judge: Judge, others: Sequenc
         if domain.failure.kind is not FailureKind.ZONE or warning.vertex not in reported:
             by_group[warning.vertex].append(domain)
     for group, domains in by_group.items():
-        yield _finding(inspection, group, domains)
+        yield _quorum_domain_finding(inspection, group, domains)
 
 
-def _finding(inspection: Inspection, group: Vertex, domains: Sequence[CriticalDomain]) -> Finding:
+def _quorum_domain_finding(inspection: Inspection, group: Vertex, domains: Sequence[CriticalDomain]) -> Finding:
     failure, left, members = domains[0]
     labels = " or ".join(domain.failure.key.label for domain in domains)
     finding = Finding(
         object=group.key,
         rule=RULE,
         severity=WARNING,
-        before="",
         after="loses quorum",
         message=f"losing {labels} breaks its quorum ({left} of {members} members left)",
         summary=f"losing {failure.key.label} breaks quorum of {group.key}",
@@ -44,4 +43,4 @@ def _finding(inspection: Inspection, group: Vertex, domains: Sequence[CriticalDo
     )
     intrinsic = inspection.sweep.baseline.intrinsic
     parts = [*(intrinsic.pod_workloads[pod] for pod in intrinsic.pods(group)), *intrinsic.nodes(group)]
-    return inspection.with_location(finding, [ObjectField((part.kind, part.namespace, part.name)) for part in parts])
+    return inspection.with_location(finding, map(ObjectField, parts))

@@ -133,13 +133,12 @@ def _finding(
     share = f"{limit} of {counted(needed, noun)}"
     why = f"ResourceQuota {denial.rule_name} admits {share}, limited by {listed(denial.resources)}"
     why = why if denial.exceeded_quota else str(explain_denial(denial))
-    unlocated = Finding(
-        object=qualified_name(key),
-        rule=RULE,
-        severity=severity,
-        before="",
+    unlocated = Finding.on_workload(
+        key,
+        RULE,
+        severity,
+        f"{text}{clause} ({why})",
         after=share,
-        message=f"{text}{clause} ({why})",
         explanation="" if clause else f"{why[:1].upper()}{why[1:].rstrip('.')}.",  # the clause needs the whole message
         summary=f"{qualified_name(key)}: {text} under ResourceQuota {denial.rule_name}",
         problem=text,
@@ -148,7 +147,6 @@ def _finding(
         else describe_required_resources(qualified_name(key), denial),
         cause=quota,
         root_cause=quota,
-        workloads=(key,),
         weight=needed - limit,
     )
     return inspection.with_location(

@@ -3,7 +3,6 @@
 from collections.abc import Collection, Iterator
 from typing import NamedTuple
 
-from gxsim.commands.changes.review.base.edits import at_path
 from gxsim.commands.changes.review.base.inspection import Inspection
 from gxsim.commands.changes.review.findings import WARNING, FieldPath, Finding, Key, qualified_name
 from gxsim.kube.apiserver.admission_context import SYSTEM_PRIORITIES
@@ -17,6 +16,7 @@ from gxsim.loader.objects.objects import pod_spec_path
 from gxsim.loader.objects.precedence import identity_of
 from gxsim.loader.render.unrendered import may_create_in
 from gxsim.model.k8s.names import split_key
+from gxsim.util.nested_fields import field_at, list_at
 
 PRIORITY = "PriorityClass"
 # The rule ID and the effect of a missing class. Sources: kubernetes
@@ -49,16 +49,16 @@ def find_references(document: Document | None, namespace: str) -> Iterator[Objec
             (("spec", "volumeClaimTemplates"), ()),
             ((*pod, "volumes"), ("ephemeral", "volumeClaimTemplate")),
         ):
-            count = len(items) if isinstance(items := at_path(value, group), list) else 0
+            count = len(list_at(value, *group))
             fields += [("StorageClass", (*group, index, *claim, "spec", "storageClassName")) for index in range(count)]
-    elif kind == PVC_KIND and not at_path(value, ("spec", "volumeName")):
+    elif kind == PVC_KIND and not field_at(value, "spec", "volumeName"):
         fields = [("StorageClass", ("spec", "storageClassName"))]
     elif kind == "Ingress":
         fields = [("IngressClass", ("spec", "ingressClassName"))]
     elif kind == AUTOSCALER:
-        fields = [(str(at_path(value, ("spec", "scaleTargetRef", "kind"))), ("spec", "scaleTargetRef", "name"))]
+        fields = [(str(field_at(value, "spec", "scaleTargetRef", "kind")), ("spec", "scaleTargetRef", "name"))]
     for target, path in fields:
-        if name := at_path(value, path):
+        if name := field_at(value, *path):
             yield ObjectReference((target, namespace if kind == AUTOSCALER else "", str(name)), path)
 
 

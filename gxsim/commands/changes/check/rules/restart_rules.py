@@ -74,20 +74,18 @@ def _finding(inspection: Inspection, workload: Key, pods: list[int], impacts: _R
         fix = obstacle.denial.advice[0].upper() + obstacle.denial.advice[1:]
     if is_bare:
         problem, fix = "bare pod, not recreated", f"Run {name} under a controller"
-    finding = Finding(
-        object=name,
-        rule=RULE,
-        severity=ERROR if obstacle.stops else WARNING,
-        before="",
+    finding = Finding.on_workload(
+        workload,
+        RULE,
+        ERROR if obstacle.stops else WARNING,
+        f"{subject}{impact} {_effect(obstacle)}: {obstacle.reason}",
         after=obstacle.reason,
-        message=f"{subject}{impact} {_effect(obstacle)}: {obstacle.reason}",
         summary=f"{'bare pod' if is_bare else f'{count} of'} {name} {_effect(obstacle)}",
         problem=obstacle.summary or problem,
         fix=obstacle.fix or fix,
         cause=obstacle.place.key,
         path=obstacle.place.path,
         root_cause=None if obstacle.place.key == workload else obstacle.place.key,
-        workloads=(workload,),
         weight=weight + len(pods) / (len(pods) + 1),
         obstacle=_obstacle_summary(obstacle) if obstacle.stops else "",
     )
@@ -125,11 +123,9 @@ class _RestartImpact:
             return LAST_ENDPOINT, f" (the only ready endpoint of Service {emptied_services[0][1]})"
         if group := next((self._quorums[pod] for pod in pods if pod in self._quorums), ""):
             return QUORUM, f" (part of the quorum of {group})"
-        return (
-            (ALL_ENDPOINTS, f" (all ready endpoints of Service {emptied_services[0][1]})")
-            if emptied_services
-            else (0.0, "")
-        )
+        if emptied_services:
+            return ALL_ENDPOINTS, f" (all ready endpoints of Service {emptied_services[0][1]})"
+        return 0.0, ""
 
     @cached_property
     def _services(self) -> dict[int, list[tuple[str, int]]]:

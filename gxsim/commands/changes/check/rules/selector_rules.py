@@ -18,7 +18,6 @@ from gxsim.commands.changes.check.rules.selector_checker import (
     OUTAGE,
     UNPROTECTED,
     SelectorChecker,
-    SelectorMiss,
     SelectorResult,
     SelectorResults,
     describe_missing_port,
@@ -34,6 +33,7 @@ from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.k8s.target_ports import find_undeclared_ports
 from gxsim.simulation.dependencies.graph import DNS, service_vertex
 from gxsim.util.units import listed
+lazy from gxsim.commands.changes.check.rules.ineffective_alerts import check_monitoring
 
 NAMES = (SELECTOR, TOPOLOGY, ALERT)
 MAX_NAMED = 3
@@ -52,17 +52,10 @@ def selector_notes(inspection: Inspection) -> list[Note]:
 
 def _check_all_selectors(inspection: Inspection) -> list[Finding | Note]:
     checker = inspection.cached(SelectorChecker)
-    checks = (_check_services, _check_pdbs, check_placement_rules, check_network_policies, _check_monitoring)
+    checks = [_check_services, _check_pdbs, check_placement_rules, check_network_policies]
+    if _may_have_rules(inspection):
+        checks.append(check_monitoring)
     return [*dict.fromkeys(result for run_check in checks for result in run_check(checker))]
-
-
-def _check_monitoring(checker: SelectorChecker) -> SelectorResults:
-    if _may_have_rules(checker.inspection):
-        from gxsim.commands.changes.check.rules.ineffective_alerts import (
-            check_monitoring,  # start-up time: many clusters have no monitoring
-        )
-
-        yield from check_monitoring(checker)
 
 
 def _may_have_rules(inspection: Inspection) -> bool:
@@ -96,7 +89,8 @@ def _check_services(checker: SelectorChecker) -> SelectorResults:
             if clients.belongs_to_reported_outage(service):  # which says why it has no pods
                 continue
             if not is_down and clients.is_leftover(service):
-                yield _report_leftover(checker, place, miss)
+                result = checker.report_unmatched(place, "Service", miss, "nothing in the input uses it")
+                yield _offer_deletion(checker, place, result)
                 continue
             if is_down and clients.is_exported(service):  # Whatever should create its pods has not done so.
                 miss = miss._replace(doubt="")
@@ -120,12 +114,6 @@ def _as_outage(checker: SelectorChecker, service: Service, finding: Finding, *, 
         summary = f"cluster DNS is down: Service {service.key} selects no pod"
         finding = replace(finding, summary=summary, victims="Every lookup of a Service name")
     return replace(finding, fix=fix)
-
-
-def _report_leftover(checker: SelectorChecker, place: ObjectField, miss: SelectorMiss) -> SelectorResult:
-    """Warn of a Service in a running cluster that has neither pods nor clients."""
-    result = checker.report_unmatched(place, "Service", miss, "nothing in the input uses it")
-    return _offer_deletion(checker, place, result)
 
 
 def _offer_deletion(checker: SelectorChecker, place: ObjectField, result: SelectorResult) -> SelectorResult:

@@ -165,11 +165,8 @@ def reported_nodes(inspection: Inspection) -> set[str]:
 def find_single_replicas(inspection: Inspection) -> list[str]:
     """List the workloads that have one ready pod and no known dependants, except background software."""
     points = inspection.single_points
-    lone = (
-        point
-        for point in points.points
-        if _is_isolated_pod(inspection, point) and not points.state.pod_static[point.pods[0]]
-    )
+    isolated = (point for point in points.points if _is_isolated_pod(inspection, point))
+    lone = (point for point in isolated if not points.state.pod_static[point.pods[0]])
     workloads = (vertex for point in lone for vertex in point.hit if vertex in points.graph.workloads)
     workloads = (vertex for vertex in workloads if not inspection.side.classifier.is_background(vertex))
     needed = _already_unreachable(points.graph) | points.graph.internal
@@ -272,11 +269,11 @@ def _finding(inspection: Inspection, point: SinglePoint) -> Finding:
     """
     points, failed = inspection.single_points, point.lost
     fails, may_fail = _reportable(points, (*point.hit, *point.fails)), _reportable(points, point.may_fail)
-    workloads = tuple(dict.fromkeys(_key(points.workloads[pod]) for pod in point.pods))
+    workloads = tuple(dict.fromkeys(points.workloads[pod] for pod in point.pods))
     name = _finding_object(points, point)
     if failed.kind == POD and points.workloads[point.pods[0]] in point.hit:  # the outage of its own Services is implied
         fails = [vertex for vertex in fails if vertex not in point.hit or vertex.kind == GROUP]
-    fails = [vertex for vertex in fails if vertex.kind == GROUP or _key(vertex) not in workloads]
+    fails = [vertex for vertex in fails if vertex.kind == GROUP or vertex not in workloads]
     proxies = inspection.side.classifier.proxies.intersection(point.hit)
     effects = []
     if fails or point.further_paths:
@@ -289,14 +286,13 @@ def _finding(inspection: Inspection, point: SinglePoint) -> Finding:
     remarks = ["simulated placement"] if is_simulated else []
     remarks += _remarks(inspection, point)
     message = f"losing {_describe_failure(points, point)} {effect}"
-    cause = workloads[0] if failed.kind in (POD, GROUP) else _cause(inspection, point)
+    cause: Key = workloads[0] if failed.kind in (POD, GROUP) else _cause(inspection, point)
     impact, is_assumed = _impact(inspection, point, fails, may_fail), _is_assumed_domain(points, point)
     label = f"one {failed.kind.lower()} of {name}" if is_assumed else _failure_label(point, name)
     finding = Finding(
         object=name,
         rule=RULE,
         severity=ERROR if points.is_critical(point) and not is_simulated else WARNING,
-        before="",
         after=effect,
         message=f"{message} ({'; '.join(remarks)})" if remarks else message,
         summary=f"losing {label} {impact}",
@@ -408,16 +404,12 @@ def _concentrated_workload(points: SinglePoints, point: SinglePoint) -> Vertex |
     return None
 
 
-def _key(vertex: Vertex) -> Key:
-    return vertex.kind, vertex.namespace, vertex.name
-
-
 def _cause(inspection: Inspection, point: SinglePoint) -> Key:
     """Return the object to blame: the failed PVC, else a workload concentrated in the node or zone, else a node."""
     points, failed = inspection.single_points, point.lost
     if failed.kind == VOLUME:
         return "PersistentVolumeClaim", failed.namespace, failed.name
-    return _key(_concentrated_workload(points, point) or points.nodes_in(failed)[0])
+    return _concentrated_workload(points, point) or points.nodes_in(failed)[0]
 
 
 def _describe_failure(points: SinglePoints, point: SinglePoint) -> str:

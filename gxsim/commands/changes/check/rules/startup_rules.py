@@ -5,9 +5,9 @@ from dataclasses import replace
 
 from gxsim.analysis.placement.admission_denials import locate_in_pod_spec
 from gxsim.commands.changes.review.base.inspection import Inspection
-from gxsim.commands.changes.review.findings import NOT_JUDGED, STARTUP_CYCLE, WARNING, Finding, Key, qualified_name
+from gxsim.commands.changes.review.findings import NOT_JUDGED, STARTUP_CYCLE, WARNING, Finding
 from gxsim.loader.source_locations import ObjectField
-from gxsim.simulation.dependencies.graph import SERVICE, Dependency, StartupNeed, Vertex
+from gxsim.simulation.dependencies.graph import SERVICE, Dependency, StartupNeed
 from gxsim.simulation.dependencies.startup_cycles import StartupCycle, find_startup_cycles
 from gxsim.util.units import listed
 
@@ -21,12 +21,12 @@ def startup_cycle_findings(inspection: Inspection) -> Iterator[Finding]:
 def cycle_finding(cycle: StartupCycle) -> Finding:
     """Build the warning about *cycle*, on the workload whose need the fix removes."""
     first = cycle.edges[0]
-    place = locate_in_pod_spec(_key(first.source), "containers")
+    place = locate_in_pod_spec(first.source, "containers")
     if cycle.webhooks:
         place = ObjectField((cycle.webhooks[0].kind, "", cycle.webhooks[0].configuration))
     chain = format_chain(cycle)
     finding = Finding.on(
-        _key(first.source),
+        first.source,
         STARTUP_CYCLE,
         WARNING,
         f"cannot start from nothing: {chain}",
@@ -34,7 +34,7 @@ def cycle_finding(cycle: StartupCycle) -> Finding:
         fix=_fix(cycle),
         cause=place.key,
         path=place.path,
-        workloads=tuple(map(_key, cycle.stuck)),
+        workloads=tuple(cycle.stuck),
         obstacle="startup deadlock",
     )
     if cycle.is_certain:
@@ -64,7 +64,7 @@ def _format_step(edge: Dependency, cycle: StartupCycle) -> str:
 
 def _fix(cycle: StartupCycle) -> str:
     first = cycle.edges[0]
-    name = qualified_name(_key(first.source))
+    name = first.source.key
     match first.need:
         case StartupNeed.ADMISSION:
             webhooks = listed([webhook.name for webhook in cycle.webhooks], 3)
@@ -76,7 +76,3 @@ def _fix(cycle: StartupCycle) -> str:
         case StartupNeed.NETWORK:
             return f"Run {name} with hostNetwork: true"
     return f"Let {name} start without {first.target.title}, and retry in the background"
-
-
-def _key(workload: Vertex) -> Key:
-    return workload.kind, workload.namespace, workload.name

@@ -8,7 +8,6 @@ from gxsim.analysis.placement.memory_pressure import describe_overrun, find_full
 from gxsim.analysis.remediation.node_pressure import propose_higher_request
 from gxsim.analysis.remediation.unready_pods import build_logs_command, propose_for_oom_kill
 from gxsim.commands.changes.review.base.capped_hpas import find_load_caps, load_cap_finding
-from gxsim.commands.changes.review.base.edits import at_path
 from gxsim.commands.changes.review.base.inspection import Inspection
 from gxsim.commands.changes.review.base.measurements import (
     HPA_AT_MAX,
@@ -27,8 +26,15 @@ from gxsim.model.k8s.hpa import HorizontalPodAutoscaler
 from gxsim.model.k8s.metrics import MeasuredUsage
 from gxsim.model.k8s.pod import Pod, PodTemplate
 from gxsim.simulation.bootstrap.snapshot import is_crash_looping, to_simulation_time_s
+from gxsim.util.nested_fields import field_at
 from gxsim.util.sentences import Sentence
 from gxsim.util.units import counted, human_bytes, human_duration
+lazy from gxsim.commands.capacity.forecast.trends import (
+    FULL_WITHIN_DAYS,
+    LimitKind,
+    describe_storage_fix,
+    find_storage_limits,
+)
 
 OOM_KILLED, FLAPPING, DISK_FULL, NODE_MEMORY = "oom-killed", "flapping", "disk-full", "node-memory"
 NAMES = OOM_KILLED, NODE_MEMORY, MEMORY_LIMIT, FLAPPING, HPA_AT_MAX, DISK_FULL
@@ -80,13 +86,6 @@ def _full_nodes(inspection: Inspection) -> Iterator[Finding]:
 
 def _filling_disks(inspection: Inspection) -> Iterator[Finding]:
     """Warn of the PVCs and node disks that may fill soon, or are nearly full without a history that says otherwise."""
-    from gxsim.commands.capacity.forecast.trends import (  # start-up time
-        FULL_WITHIN_DAYS,
-        LimitKind,
-        describe_storage_fix,
-        find_storage_limits,
-    )
-
     for limit in find_storage_limits(inspection.state, inspection.side.placed.case):
         (earliest_days, days, _), size_bytes = limit.days, limit.limit + limit.reserved_bytes
         share, full = limit.level / size_bytes, "at its eviction threshold" if limit.reserved_bytes else "full"
@@ -109,23 +108,23 @@ def _filling_disks(inspection: Inspection) -> Iterator[Finding]:
         yield Finding.on(key, DISK_FULL, WARNING, text, why=why, fix=fix, weight=1 / (1 + days))
 
 
-def _age_s(state: ClusterState, unix_s: float | None) -> float:
+def measure_age_s(state: ClusterState, unix_s: float | None) -> float:
     """Return how long before the snapshot *unix_s* was. An unknown time is long ago."""
     return -to_simulation_time_s(state, unix_s)
 
 
 def _is_recently_oom_killed(state: ClusterState, pod: Pod) -> bool:
-    return pod.oom_killed_unix_s is not None and _age_s(state, pod.oom_killed_unix_s) <= RECENT_S
+    return pod.oom_killed_unix_s is not None and measure_age_s(state, pod.oom_killed_unix_s) <= RECENT_S
 
 
 def _oom_kills(state: ClusterState, workload: Key, pods: Sequence[Pod]) -> Finding | None:
     killed = [pod for pod in pods if _is_recently_oom_killed(state, pod)]
     if not killed:
         return None
-    age_s = min(_age_s(state, pod.oom_killed_unix_s) for pod in killed)
+    age_s = min(measure_age_s(state, pod.oom_killed_unix_s) for pod in killed)
     when = f"{human_duration(age_s)} before the snapshot" if age_s >= 1 else "just before the snapshot"
     is_looping = any(is_crash_looping(state, pod) for pod in killed)  # then both findings are one problem
-    return Finding.on(
+    return Finding.on_workload(
         workload,
         OOM_KILLED,
         WARNING,
@@ -135,7 +134,6 @@ def _oom_kills(state: ClusterState, workload: Key, pods: Sequence[Pod]) -> Findi
         fix=propose_for_oom_kill(killed[0], qualified_name(workload)),
         root_cause=workload if is_looping else None,
         path=(*pod_spec_path(workload[0]), "containers"),
-        workloads=(workload,),
         weight=len(killed),
     )
 
@@ -146,14 +144,13 @@ def _memory_near_limit(measured: MeasuredUsage, workload: Key, template: PodTemp
     peak = max(peaks, key=lambda peak: peak.peak_bytes / peak.limit_bytes, default=None)
     if peak is None or (share := peak.peak_bytes / peak.limit_bytes) < NEAR_LIMIT:
         return None
-    return Finding.on(
+    return Finding.on_workload(
         workload,
         MEMORY_LIMIT,
         WARNING,
         f"uses {math.floor(100 * min(share, 1))}% of its {human_bytes(peak.limit_bytes)} memory limit",
         why=f"usage is per pod, and assumed to be that of container {peak.container}" if peak.is_assumed else "",
         path=(*pod_spec_path(workload[0]), "containers"),
-        workloads=(workload,),
         weight=share,
     )
 
@@ -163,15 +160,14 @@ def _frequent_restarts(state: ClusterState, workload: Key, pods: Sequence[Pod]) 
     if not flapping:
         return None
     worst = max(flapping, key=lambda pod: pod.restarts)
-    age = human_duration(_age_s(state, worst.start_s or worst.created_unix_s))
-    return Finding.on(
+    age = human_duration(measure_age_s(state, worst.start_s or worst.created_unix_s))
+    return Finding.on_workload(
         workload,
         FLAPPING,
         WARNING,
         f"{counted(len(flapping), 'pod')} restarting often, up to {worst.restarts} times in {age}",
         problem=f"restarted {worst.restarts} times in {age}",
         fix=Sentence("Run ", build_logs_command(worst), " to read why it exits"),
-        workloads=(workload,),
         weight=worst.restarts,
     )
 
@@ -180,8 +176,8 @@ def _is_flapping(state: ClusterState, pod: Pod) -> bool:
     """Return True if *pod* restarts often and has not settled. Crash loops and OOM kills have their own rules."""
     if pod.restarts < MIN_RESTARTS or is_crash_looping(state, pod) or _is_recently_oom_killed(state, pod):
         return False
-    age_s = _age_s(state, pod.start_s or pod.created_unix_s)
-    since_exit_s = _age_s(state, pod.exited_unix_s or pod.started_unix_s)
+    age_s = measure_age_s(state, pod.start_s or pod.created_unix_s)
+    since_exit_s = measure_age_s(state, pod.exited_unix_s or pod.started_unix_s)
     interval_s = age_s / pod.restarts
     has_settled = since_exit_s > min(SETTLED_INTERVALS * interval_s, RECENT_S)
     return interval_s <= RECENT_S and age_s - since_exit_s > START_UP_S and not has_settled
@@ -194,7 +190,7 @@ def _hpa_at_maximum(inspection: Inspection, workload: Key) -> Finding | None:
     owner = inspection.side.workloads[workload]
     if not owner.workload.uid or owner.replicas < hpa.max_replicas or _is_within_range(inspection, hpa):
         return None
-    return Finding.on(
+    return Finding.on_workload(
         workload,
         HPA_AT_MAX,
         WARNING,
@@ -202,7 +198,6 @@ def _hpa_at_maximum(inspection: Inspection, workload: Key) -> Finding | None:
         fix=describe_raising_maximum(hpa),
         cause=(HPA_KIND, hpa.target[1], hpa.name),
         path=("spec", "maxReplicas"),
-        workloads=(workload,),
         weight=hpa.max_replicas,
     )
 
@@ -212,14 +207,13 @@ def replica_cap_finding(cap: ReplicaCap) -> Finding:
     hpa = cap.hpa
     text = f"growth needs {cap.wanted} replicas, but its HPA allows {hpa.max_replicas}"
     fix = f"{describe_raising_maximum(hpa)} to {cap.wanted}"
-    return Finding.on(hpa.target, HPA_AT_MAX, WARNING, text, fix=fix, workloads=(hpa.target,), weight=cap.wanted)
+    return Finding.on_workload(hpa.target, HPA_AT_MAX, WARNING, text, fix=fix, weight=cap.wanted)
 
 
 def _is_within_range(inspection: Inspection, hpa: HorizontalPodAutoscaler) -> bool:
     """Return True if the HPA's status says that it wants no more replicas than its maximum."""
-    document = inspection.documents.get((HPA_KIND, hpa.target[1], hpa.name))
-    conditions = at_path(document.value, ("status", "conditions")) if document else None
+    conditions = inspection.read_field((HPA_KIND, hpa.target[1], hpa.name), "status", "conditions")
     return isinstance(conditions, list) and any(
-        (at_path(condition, ("type",)), at_path(condition, ("status",))) == ("ScalingLimited", "False")
+        (field_at(condition, "type"), field_at(condition, "status")) == ("ScalingLimited", "False")
         for condition in conditions
     )

@@ -17,6 +17,7 @@ from gxsim.commands.changes.review.base.next_pod import (
     combine_filters,
     describe_stuck_rollout,
     narrowest_filter,
+    needs_surge,
     next_pod_denial,
     stalls_on_volume,
 )
@@ -100,7 +101,7 @@ def _stuck_rollouts(inspection: Inspection) -> Iterator[Finding]:
     pending = {workload_key(side.state, pod) for pod in side.state.pending_pods()}
     for key, owner in inspection.active_workloads.items():
         is_complete = len(side.pods[key]) == owner.replicas  # otherwise its Pending pods are the finding
-        if is_complete and surges.needs_surge(key) and surges.may_be_stuck(key) and surges.is_stuck(key):
+        if is_complete and needs_surge(side, key) and surges.may_be_stuck(key) and surges.is_stuck(key):
             new_node = new_nodes.predict(side.pods[key][-1])
             effect, detail = describe_stuck_rollout(has_node_autoscaler=new_node.is_possible)
             text = f"{effect} ({detail})"

@@ -66,7 +66,7 @@ def changes_grid(review: DiffResult, *, is_complete: bool) -> Grid:
             limit = MAX_REPEATS if entries[0].findings else MAX_PLAIN_OBJECTS
             shown = entries if len(entries) <= limit else entries[: limit - 1]
             for key, change, findings in shown:
-                rows.append(_object_row(key, change, findings))
+                rows.append(row(_name_action(change), _describe_object(key, change, findings)))
                 rows += _field_rows(change, findings, max_fields) if change else []
                 rows += _finding_rows(findings, None if is_complete else max_findings)
             if merged := entries[len(shown) :]:
@@ -97,14 +97,11 @@ def _merged_row(entries: Sequence[ChangeRow]) -> tuple[Cell, ...]:
     names = listed([qualified_name(entry.key) for entry in entries if entry.key], MAX_NAMED)
     if findings:
         return row(LEVELS[findings[0].severity], f"Likewise for {counted(len(entries), 'more object')}: {names}")
-    return row(
-        ACTIONS[change.action if change else ChangeType.UPDATE], f"{counted(len(entries), 'more object')}: {names}"
-    )
+    return row(_name_action(change), f"{counted(len(entries), 'more object')}: {names}")
 
 
-def _object_row(key: Key | None, change: ObjectChange | None, findings: Sequence[Finding]) -> tuple[Cell, ...]:
-    """Build the row that introduces a changed object: the action, then its kind, name, file and line."""
-    return row(ACTIONS[change.action if change else ChangeType.UPDATE], _describe_object(key, change, findings))
+def _name_action(change: ObjectChange | None) -> str:
+    return ACTIONS[change.action if change else ChangeType.UPDATE]
 
 
 def _describe_object(key: Key | None, change: ObjectChange | None, findings: Sequence[Finding]) -> str:

@@ -204,7 +204,8 @@ def _headline(review: DiffResult, namespace: str) -> str:
     if worst and (
         review.verdict is not Verdict.UNKNOWN or worst.rule == NOT_JUDGED or worst.verdict is Verdict.UNKNOWN
     ):
-        return _describe_worst(worst, review.all_findings)
+        lead = find_lead(review.all_findings, worst)
+        return f"{format_headline(lead)} {format_headline(worst)}" if lead else format_headline(worst)
     unchecked = [*review.unjudged, *review.lacking]
     if worst:
         return format_headline(worst) + (" Other edits were not checked." if unchecked else "")
@@ -213,7 +214,7 @@ def _headline(review: DiffResult, namespace: str) -> str:
     gaps = review.unexcused_interruptions
     if services := [gap.service for gap in gaps.records() if gap.for_good]:
         return f"The rollout takes down {listed(services, 2)}, as any restart would."
-    if unready := _unready_workloads(review):
+    if unready := [str(rollout.workload.ref) for rollout in review.unready_rollouts.records()]:
         return f"The change adds no risk. Pods of {listed(unready, 2)} do not become Ready, as before."
     if len(gaps) or review.stopped:
         return "The change adds no risk. Its rollout has the downtime of any restart."
@@ -237,21 +238,11 @@ def _with_second_cause(headline: str, causes: Sequence[CauseBlock]) -> str:
     return first_that_fits(f"{headline} {second}", headline, max_length=MAX_TWO_LINES)
 
 
-def _describe_worst(worst: Finding, findings: Sequence[Finding]) -> str:
-    if lead := find_lead(findings, worst):
-        return f"{format_headline(lead)} {format_headline(worst)}"
-    return format_headline(worst)
-
-
 def _unknown_headline(unchecked: Sequence[str]) -> str:
     """Name what could not be checked, in the longest wording that fits."""
     summary = "The effect of the change is unknown"
     headlines = (f"{summary}: cannot check {listed(unchecked, 2)}.", f"Cannot check {listed(unchecked, 1)}.")
     return next((text for text in headlines if len(text) <= MAX_HEADLINE_LENGTH), f"{summary}.")
-
-
-def _unready_workloads(review: DiffResult) -> list[str]:
-    return [str(rollout.workload.ref) for rollout in review.unready_rollouts.records()]
 
 
 def _count_changes(review: DiffResult) -> str:

@@ -5,10 +5,11 @@ This cheap test is separate from ``permission``, which is slow to import.
 
 from typing import Any
 
-from gxsim.commands.changes.review.base.edits import ObjectEdits, at_path
+from gxsim.commands.changes.review.base.edits import ObjectEdits
 from gxsim.loader.files.documents import Document
 from gxsim.loader.objects.objects import pod_spec_path
 from gxsim.model.k8s.rbac import ACCOUNT, RBAC_KINDS
+from gxsim.util.nested_fields import field_at, list_at
 
 # Kinds without a pod spec on which an escalation step can depend.
 PATH_KINDS = (*RBAC_KINDS, ACCOUNT, "Namespace", "Secret", "Node", "PersistentVolume", "PersistentVolumeClaim")
@@ -32,16 +33,11 @@ def _access_fields(kind: str, document: Document | None) -> list[Any]:
     """List the values of the fields in *document* that an escalation path can depend on."""
     if document is None:
         return []
-    spec = at_path(document.value, pod_spec_path(kind))
-    fields = [at_path(spec, (name,)) for name in POD_FIELDS]
+    spec = field_at(document.value, *pod_spec_path(kind))
+    fields = [field_at(spec, name) for name in POD_FIELDS]
     for group in ("containers", "initContainers", "ephemeralContainers"):
-        for container in _items(spec, group):
-            secrets = (at_path(variable, ("valueFrom", "secretKeyRef")) for variable in _items(container, "env"))
-            fields += [group, *(at_path(container, (name,)) for name in CONTAINER_FIELDS), *filter(None, secrets)]
+        for container in list_at(spec, group):
+            secrets = (field_at(variable, "valueFrom", "secretKeyRef") for variable in list_at(container, "env"))
+            fields += [group, *(field_at(container, name) for name in CONTAINER_FIELDS), *filter(None, secrets)]
     stateful_set_fields = STATEFUL_SET_FIELDS if kind == "StatefulSet" else ()
-    return [*fields, *(at_path(document.value, ("spec", name)) for name in stateful_set_fields)]
-
-
-def _items(value: Any, name: str) -> list[Any]:
-    items = at_path(value, (name,))
-    return items if isinstance(items, list) else []
+    return [*fields, *(field_at(document.value, "spec", name) for name in stateful_set_fields)]

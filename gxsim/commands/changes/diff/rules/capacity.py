@@ -1,8 +1,6 @@
 """Report cluster-wide changes in resource requests and in headroom, with all nodes and at N-1."""
 
 from collections.abc import Iterator
-from operator import lt
-from typing import NamedTuple
 
 import numpy as np
 
@@ -89,70 +87,45 @@ def _unscheduled_requests(change: ReviewedChange, side: ClusterView) -> np.ndarr
     return sum(replicas * side.state.request_vector(template, template.requests) for replicas, template in templates)
 
 
-class HeadroomChange(NamedTuple):
-    """How many more pods of one *size* fit before and after a change, each as (with all nodes, at N-1)."""
+def review_headroom(change: ReviewedChange) -> tuple[list[Finding], str]:
+    """Return a warning if fewer pods fit after the change, with all nodes or at N-1, or else a sentence on any gain.
 
-    size: str
-    old: tuple[int, int]
-    new: tuple[int, int]
-
-    @property
-    def increase_text(self) -> str:
-        """A sentence on the increase in headroom; empty if neither value grows or one of them shrinks."""
-        if self.new == self.old or any(map(lt, self.new, self.old, strict=True)):
-            return ""
-        return f"The {self.text}"
-
-    @property
-    def text(self) -> str:
-        """A clause with both values on both sides."""
-        now, after_failure = (f"from {old} to {new}" for old, new in zip(self.old, self.new, strict=True))
-        return f"headroom goes {now} more pods {self.size}, and with one node down {after_failure}"
-
-
-def compare_headroom(change: ReviewedChange) -> HeadroomChange | None:
-    """Measure the headroom on both sides, in pods of the old side's median size.
-
-    Returns None unless the change adds requests or pods, or edits nodes.
+    Headroom is counted in pods of the old side's median size, if the change adds requests or pods, or edits nodes.
     """
     if change.is_restart or change.has_assumed_nodes or any(node.has_unknown_size for node in change.old.state.nodes):
-        return None
+        return [], ""
     if not (
         _request_increases(change)
         or change.changes_nodes
         or _active_pod_count(change.new) > _active_pod_count(change.restarted)
     ):
-        return None
+        return [], ""
     pod = median_pod(change.old.state, change.new.state)
-    return HeadroomChange(pod.size, *(_headroom(side, pod) for side in (change.restarted, change.new)))
+    (old, old_n1), (new, new_n1) = _headroom(change.restarted, pod), _headroom(change.new, pod)
+    text = f"headroom goes from {old} to {new} more pods {pod.size}, and with one node down from {old_n1} to {new_n1}"
+    if new >= old and new_n1 >= old_n1:
+        return [], "" if (new, new_n1) == (old, old_n1) else f"The {text}"
+    finding = Finding(
+        object=CLUSTER,
+        rule="headroom",
+        severity=WARNING,
+        before=f"{old} (N-1: {old_n1})",
+        after=f"{new} (N-1: {new_n1})",
+        message=text,
+        summary=text,
+        fix=Proposal(Remedy.LESS_HEADROOM, details={"pods": counted(new_n1, "more pod")}),
+    )
+    return [finding], ""
 
 
 def _active_pod_count(side: ClusterView) -> int:
     return int(side.state.pod_active.sum()) - len(side.surplus)
 
 
-def headroom_findings(headroom: HeadroomChange) -> Iterator[Finding]:
-    """Warn if fewer pods fit after the change, with all nodes or at N-1."""
-    _, old, new = headroom
-    if new[0] < old[0] or new[1] < old[1]:
-        yield Finding(
-            object=CLUSTER,
-            rule="headroom",
-            severity=WARNING,
-            before=f"{old[0]} (N-1: {old[1]})",
-            after=f"{new[0]} (N-1: {new[1]})",
-            message=headroom.text,
-            summary=headroom.text,
-            fix=Proposal(Remedy.LESS_HEADROOM, details={"pods": counted(new[1], "more pod")}),
-        )
-
-
 def _headroom(side: ClusterView, pod: PodIncrement) -> tuple[int, int]:
     """Return how many copies of *pod* fit with all nodes, and after the worst single node failure."""
     state, search = side.state, SearchOptions(profile=side.placed.framework.profile)
-    now, after_failures = (
-        count_capacity(state, pod, REQUESTS, search).fits,
-        CapacityAfterFailures(state, pod, [REQUESTS], search),
-    )
+    now = count_capacity(state, pod, REQUESTS, search).fits
+    after_failures = CapacityAfterFailures(state, pod, [REQUESTS], search)
     after = (after_failures.after(side.fail_nodes(failed_nodes))[0].fits for failed_nodes in choose_node_sets(state, 1))
     return now, min(now, min(after, default=0))

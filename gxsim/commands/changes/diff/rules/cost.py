@@ -3,7 +3,7 @@
 from collections import Counter
 from collections.abc import Iterable, Iterator
 
-from gxsim.commands.changes.review.base.change import ClusterView, ReviewedChange
+from gxsim.commands.changes.review.base.change import ReviewedChange
 from gxsim.commands.changes.review.findings import CLUSTER, WARNING, Finding, Key
 from gxsim.kube.state import CPU, MEMORY
 from gxsim.loader.nodes.prices import PRICE, Price, checked_price, format_money, monthly_cost
@@ -20,18 +20,16 @@ def cost_findings(change: ReviewedChange) -> tuple[list[Finding], list[Note]]:
     """
     if change.is_restart or change.has_assumed_nodes:
         return [], []
-    old, new = (_prices(side) for side in (change.restarted, change.new))
+    old, new = (
+        {node.name: checked_price(node) for node in side.state.nodes} for side in (change.restarted, change.new)
+    )
     added, removed = Counter(new.items()) - Counter(old.items()), Counter(old.items()) - Counter(new.items())
     if added or removed:
         used = [price for _, price in (*added, *removed)]
         findings = [*_node_cost_findings(old, new, added=dict(added.keys()), removed=dict(removed.keys()))]
     else:
-        used, findings = [*new.values()], [*_request_cost_findings(change, new.values())]
-    return findings, [*_notes(used, is_reported=bool(findings))]
-
-
-def _prices(side: ClusterView) -> dict[str, Price | None]:
-    return {node.name: checked_price(node) for node in side.state.nodes}
+        used, findings = [*new.values()], [*_request_cost_findings(change, [*new.values()])]
+    return findings, [*_price_notes(used, is_reported=bool(findings))]
 
 
 def _money(amount: float | None, prices: Iterable[Price | None]) -> str:
@@ -50,12 +48,11 @@ def _node_cost_findings(old: Prices, new: Prices, *, added: Prices, removed: Pri
         before, after = (_money(monthly_cost(side.values()), added.values()) for side in (old, new))
         text = f"node cost rises by {_money(increase, added.values())} a month"
         total = "" if "unknown" in (before, after) else f" ({before} → {after})"
-        yield _finding(text, total, (before, after), cause=("Node", "", min(added)))
+        yield _cost_finding(text, total, (before, after), cause=("Node", "", min(added)))
 
 
-def _request_cost_findings(change: ReviewedChange, prices: Iterable[Price | None]) -> Iterator[Finding]:
+def _request_cost_findings(change: ReviewedChange, prices: list[Price | None]) -> Iterator[Finding]:
     """Warn if requests cost more: the price of all nodes times the mean requested share of CPU and memory."""
-    prices = [*prices]
     if not (total := monthly_cost(prices)):
         return
     allocatable = change.new.state.allocatable[:, [CPU, MEMORY]].sum(axis=0).clip(1)
@@ -64,10 +61,12 @@ def _request_cost_findings(change: ReviewedChange, prices: Iterable[Price | None
     )
     if new - old >= MIN_MONTHLY_INCREASE:
         text = f"the cost of requests rises by {_money(new - old, prices)} a month"
-        yield _finding(text, f" (all nodes cost {_money(total, prices)})", (_money(old, prices), _money(new, prices)))
+        yield _cost_finding(
+            text, f" (all nodes cost {_money(total, prices)})", (_money(old, prices), _money(new, prices))
+        )
 
 
-def _finding(summary: str, detail: str, states: tuple[str, str], cause: Key | None = None) -> Finding:
+def _cost_finding(summary: str, detail: str, states: tuple[str, str], cause: Key | None = None) -> Finding:
     """Build the cost warning, whose message is *summary* followed by *detail*.
 
     *states* are the values before and after.
@@ -84,7 +83,7 @@ def _finding(summary: str, detail: str, states: tuple[str, str], cause: Key | No
     )
 
 
-def _notes(prices: list[Price | None], *, is_reported: bool) -> Iterator[Note]:
+def _price_notes(prices: list[Price | None], *, is_reported: bool) -> Iterator[Note]:
     """Note that a reported cost uses list prices, or that costs are not compared because some prices are unknown.
 
     *prices* has None for a node without a price. *is_reported* says whether a cost change is reported.

@@ -10,6 +10,7 @@ targets compare it with the cluster as it was, and have no budget, so they need 
 from collections.abc import Collection, Iterator, Sequence
 from enum import IntEnum
 from functools import cached_property
+from operator import attrgetter
 
 import numpy as np
 from numpy.typing import NDArray
@@ -302,7 +303,7 @@ def _find_substitutes(graph: Graph, workloads: Collection[Key]) -> set[Key]:
         groups = {edge.group for edge in edges if edge.group and edge.target in dependants}
         others = (edge.target for edge in edges if edge.group in groups and edge.target not in dependants)
         substitutes.update(vertex for other in others for vertex in graph.serving_closure(other))
-    return {(vertex.kind, vertex.namespace, vertex.name) for vertex in substitutes if vertex in graph.workloads}
+    return {vertex for vertex in substitutes if vertex in graph.workloads}
 
 
 def _behind_edited_services(change: ReviewedChange) -> Iterator[Key]:
@@ -314,23 +315,7 @@ def _behind_edited_services(change: ReviewedChange) -> Iterator[Key]:
 
 def _with_changed_dependencies(old: Graph, new: Graph) -> Iterator[Key]:
     """Yield the workloads whose dependencies differ between the sides, and those that they depend on."""
-    before, after = (
-        {
-            (
-                dependency.source,
-                dependency.target,
-                dependency.kind,
-                dependency.group,
-                dependency.enough,
-                dependency.is_certain,
-            )
-            for dependency in graph.dependencies
-        }
-        for graph in (old, new)
-    )
-    for source in {source for source, *_ in before ^ after}:
-        yield from (
-            (vertex.kind, vertex.namespace, vertex.name)
-            for vertex in new.serving_closure(source)
-            if vertex in new.workloads
-        )
+    identify = attrgetter("source", "target", "kind", "group", "enough", "is_certain")
+    changed = set(map(identify, old.dependencies)) ^ set(map(identify, new.dependencies))
+    for source in {source for source, *_ in changed}:
+        yield from (vertex for vertex in new.serving_closure(source) if vertex in new.workloads)

@@ -258,7 +258,8 @@ class FailureComparison:
         """Return the old stores that a new object is compared with, if it is down as part of their replacement."""
         if not self.change.new_stores or outage.impact.vertex in self.change.old.classifier.graph.vertices:
             return []
-        return self.change.list_old_stores({*outage.details.workloads, *self._find_down_workloads(outage)})
+        workloads = {*outage.details.workloads, *self._find_down_workloads(outage)}
+        return [old for old, new in self.change.new_stores.items() if new in workloads]
 
     def _domains_before(self, old: ClusterView, domain: FailureKey, vertices: Sequence[Vertex]) -> Iterator[FailureKey]:
         """Yield the failures that may have done on the *old* side what that of *domain* now does to *vertices*."""
@@ -294,7 +295,7 @@ class FailureComparison:
         change, (domain, impact, details) = self.change, outage
         name, is_service = impact.name, impact.object.kind == SERVICE
         is_new = bool(details.workloads) and not any(change.restarted.pods.get(key) for key in details.workloads)
-        is_new = is_new and not (is_service and _has_service(change.old, name))
+        is_new = is_new and not (is_service and any(item.key == name for item in change.old.state.cluster.services))
         is_due_to_scoring = not is_new and self._is_due_to_scoring(outage, before)
         after, was = format_downtime(outage.duration_s), format_downtime(before.duration_s) if before else "none"
         duration = after if outage.duration_s == inf else f"for {after}"
@@ -346,7 +347,3 @@ def _lookup_store_outage(
     """Look up the longest outage of the *stores*, or of a Service that they provide."""
     own = (outage for outage in outages.values() if not {*outage.details.workloads}.isdisjoint(stores))
     return max(own, key=lambda outage: outage.duration_s, default=None)
-
-
-def _has_service(side: ClusterView, name: str) -> bool:
-    return any(service.key == name for service in side.state.cluster.services)

@@ -58,8 +58,10 @@ def hook_findings(change: ReviewedChange) -> Iterator[Finding]:
             yield _order_finding(key, late)
         if missing := missing_configuration(change.new.state.cluster, template):
             fix = f"Create {missing.subject}, or correct the name in {name}"
-            finding = Finding.on(key, NOT_READY, ERROR, "the hook cannot start", workloads=(key,), fix=fix)
-            yield replace(finding, why=missing.message, effect=Verdict.DEGRADED)
+            text = "the hook cannot start"
+            yield Finding.on_workload(
+                key, NOT_READY, ERROR, text, fix=fix, why=missing.message, effect=Verdict.DEGRADED
+            )
         elif fit := _find_shortage(change, key):
             finding = shortage_finding(key, fit)
             yield replace(finding, summary=f"hook {name}: {finding.message}")
@@ -67,16 +69,16 @@ def hook_findings(change: ReviewedChange) -> Iterator[Finding]:
 
 def _find_shortage(change: ReviewedChange, key: Key) -> JobFit | None:
     """Return the fit of the hook *key* if it cannot start. On real nodes, it does not matter what it did before."""
-    fit = _fit(change.new, key)
+    fit = _fit_hook(change.new, key)
     if not change.has_assumed_nodes:
         return fit if fit.cannot_start else None
     # Only admission is real here. If it rejects the old hook too, the input probably lacks a LimitRange or a webhook.
     old_key = change.old_key(key)
-    was_rejected = fit.is_rejected and old_key in change.old.hooks and _fit(change.old, old_key).is_rejected
+    was_rejected = fit.is_rejected and old_key in change.old.hooks and _fit_hook(change.old, old_key).is_rejected
     return fit if fit.is_rejected and fit.wanted and not was_rejected else None
 
 
-def _fit(side: ClusterView, key: Key) -> JobFit:
+def _fit_hook(side: ClusterView, key: Key) -> JobFit:
     """Try the pods of the hook *key*, without the PVCs that the input lacks."""
     job, known = side.hooks[key].workload, side.state.storage.claims
     absent = {name for name in job.template.persistent_claims if f"{job.namespace}/{name}" not in known}
@@ -172,7 +174,7 @@ def _order_finding(key: Key, late: list[LateObject]) -> Finding:
     else:
         why = f"the hook runs before {first.name} is created"
         later = f"It creates {first.name} only afterwards, {_describe_step(first.step, first.tool)}."
-    finding = Finding.on(
+    finding = Finding.on_workload(
         key,
         NOT_READY,
         WARNING,
@@ -182,7 +184,6 @@ def _order_finding(key: Key, late: list[LateObject]) -> Finding:
         why=why,
         explanation=f"{first.tool.value} runs this hook {hook_step}, and waits for it to finish. {later}",
         fix=_describe_fix(name, objects, late),
-        workloads=(key,),
     )
     return finding.with_severe_harm(SevereHarm.STALLED_RELEASE if any(entry.is_certain for entry in late) else None)
 

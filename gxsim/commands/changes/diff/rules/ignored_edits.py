@@ -37,11 +37,9 @@ def schema_findings(change: ReviewedChange) -> Iterator[Finding]:
                     change.new.placed, key, version, before=before, is_in_use=version in in_use
                 )
             known = unknown_fields(old) if old else {}
-            yield from (
-                unknown_field_finding(key, field, new.release)
-                for name, field in unknown_fields(new).items()
-                if name not in known
-            )
+            for name, field in unknown_fields(new).items():
+                if name not in known:
+                    yield unknown_field_finding(key, field, new.release)
 
 
 def duplicate_findings(change: ReviewedChange) -> Iterator[Finding]:
@@ -94,22 +92,18 @@ def _overridden_findings(sides: ChangeInputs) -> Iterator[Finding]:
     old, new = (_definitions(case) for case in (sides.old, sides.new))
     for key, (*overridden, last) in new.items():
         known = [last.value, *(definition.value for definition in old.get(key, ()))]
-        for document in (
-            definition
-            for definition in overridden
-            if definition.value not in known and describe_document(definition) in subjects
-        ):
+        for document in overridden:
+            if document.value in known or describe_document(document) not in subjects:
+                continue
             location = sides.locate(document, differing_path(last.value, document.value))
             other = sides.locate(last, ())
-            yield Finding(
-                object=qualified_name(key),
-                rule="duplicate",
-                severity=WARNING,
-                before="",
+            yield Finding.on(
+                key,
+                "duplicate",
+                WARNING,
+                f"the {key[0]} is defined twice, and {other} overrides this edit",
                 after=f"overridden by {other}",
-                message=f"the {key[0]} is defined twice, and {other} overrides this edit",
                 summary=f"{key[0]} {qualified_name(key)} is defined twice, in {location.file} and {other}",
-                cause=key,
                 location=location,
             )
 

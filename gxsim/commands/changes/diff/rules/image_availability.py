@@ -12,7 +12,7 @@ from gxsim.commands.changes.check.rules.image_rules import image_findings
 from gxsim.commands.changes.review.base.change import ReviewedChange
 from gxsim.commands.changes.review.base.inspection import Inspection
 from gxsim.commands.changes.review.file_line import NOWHERE
-from gxsim.commands.changes.review.findings import ERROR, Finding
+from gxsim.commands.changes.review.findings import ERROR, Finding, find_unready_workloads
 from gxsim.kube.kubelet.image_pulls import Images
 from gxsim.loader.case import Case
 
@@ -24,12 +24,7 @@ def lost_image_findings(change: ReviewedChange, known: Sequence[Finding]) -> Ite
     is_edited = sides.old.model.local_images != images.local or any(key[0] == "Node" for key in change.edits)
     if not (is_edited and any(map(images.never_pulled, change.new.state.templates))):
         return
-    reported = {
-        key
-        for finding in known
-        if (finding.rule, finding.severity) == ("not-ready", ERROR)
-        for key in finding.workloads
-    }
+    reported = find_unready_workloads(known)
     if errors := [finding for finding in _image_errors(sides.new, change) if reported.isdisjoint(finding.workloads)]:
         before = {finding.workloads for finding in _image_errors(sides.old, change)}
         yield from (_located(finding, change) for finding in errors if finding.workloads not in before)

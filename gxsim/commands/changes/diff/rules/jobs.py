@@ -39,7 +39,7 @@ def job_findings(change: ReviewedChange) -> Iterator[Finding]:
             yield shortage_finding(key, fit)
         elif fit.is_queued:
             fix = f"Check that the queue of {fit.job.key} has quota for it"
-            yield Finding.on(key, "held", WARNING, describe_job_fit(fit), workloads=(key,), fix=fix)
+            yield Finding.on_workload(key, "held", WARNING, describe_job_fit(fit), fix=fix)
 
 
 def find_queue_of_resized_job(change: ReviewedChange, key: Key) -> str:
@@ -80,5 +80,5 @@ def _fits(side: ClusterView, keys: list[Key]) -> dict[Key, JobFit]:
 def shortage_finding(key: Key, fit: JobFit) -> Finding:
     """Build the finding on a Job whose pods do not all fit. It is an error if not even one starts."""
     is_error = fit.cannot_start and (fit.is_queued or not fit.job.suspend)
-    finding = Finding.on(key, NOT_READY, ERROR if is_error else WARNING, describe_job_fit(fit), workloads=(key,))
+    finding = Finding.on_workload(key, NOT_READY, ERROR if is_error else WARNING, describe_job_fit(fit))
     return replace(finding, why=fit.why, effect=Verdict.DEGRADED, fix=describe_job_fix(fit))

@@ -7,7 +7,6 @@ change adds or edits is always simulated.
 import math
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING
 
 import numpy as np
 
@@ -35,9 +34,8 @@ from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.spec.expectation import Expectation
 from gxsim.model.spec.suite import ALL_PATHS, ANSWERED, select_paths
 from gxsim.simulation.faults.operations import RESTARTED_AT
-
-if TYPE_CHECKING:
-    from gxsim.analysis.latency.objectives import ObjectiveMeter, ObjectiveResult
+lazy from gxsim.analysis.latency.objectives import ObjectiveMeter, ObjectiveResult
+lazy from gxsim.analysis.latency.trace_comparison import COMPARED, MIN_SLOWDOWN
 
 BUSY_NODE_SHARE = 0.5  # assumed: while other pods leave this much of a node's CPU idle, they delay no request
 VERDICTS = {Status.MET: HOLDS, Status.ACCEPTED: ACCEPTED, Status.UNDECIDED: UNDECIDED, Status.VIOLATED: BROKEN}
@@ -167,8 +165,6 @@ def _list_unbounded_paths(change: ReviewedChange, objectives: Sequence[Expectati
 
 def _create_meters(change: ReviewedChange, exceptions: ExceptionTracker) -> tuple[ObjectiveMeter, ObjectiveMeter]:
     """Return the meters of both sides. They share a seed, and the traces describe the old side."""
-    from gxsim.analysis.latency.objectives import ObjectiveMeter  # start-up time: it loads traffic
-
     before = change.old.placed.case
     old = ObjectiveMeter(before, change.old.state, exceptions=exceptions.without_tracking())
     placed = change.new.placed
@@ -198,8 +194,6 @@ def _find_rises(
     old: ObjectiveMeter, new: ObjectiveMeter, paths: Sequence[str]
 ) -> Iterator[tuple[ObjectiveResult, ObjectiveResult]]:
     """Yield the results before and after for each percentile of *paths* that rises by half, beyond sampling error."""
-    from gxsim.analysis.latency.trace_comparison import COMPARED, MIN_SLOWDOWN
-
     for path in paths:
         for measure in COMPARED:
             bound = Expectation(
@@ -215,7 +209,7 @@ def _rise_finding(side: ClusterView, meter: ObjectiveMeter, before: ObjectiveRes
     objective, cause = after.objective, meter.find_binding(after)
     subject = "all requests" if objective.argument == ALL_PATHS else objective.argument
     rise = f"rises from {before.value_text} to {after.value_text}"
-    finding = Finding(
+    return Finding(
         object=after.name,
         rule=LATENCY,
         severity=WARNING,
@@ -225,7 +219,6 @@ def _rise_finding(side: ClusterView, meter: ObjectiveMeter, before: ObjectiveRes
         summary=f"the {objective.measure} latency of {subject} {rise}",
         target_namespace="",
         assumption=find_assumed_load(side.placed.case.model).requests,
+        fix=side.propose_fix(cause) if cause else "",
+        workloads=(cause.workload.full_key,) if cause and cause.workload else (),
     )
-    if cause is None:
-        return finding
-    return replace(finding, fix=side.propose_fix(cause), workloads=(cause.workload.full_key,) if cause.workload else ())

@@ -49,13 +49,8 @@ def measured_findings(change: ReviewedChange) -> Iterator[Finding]:
     """Report lowered memory limits, HPAs that memory now drives higher, and probes that now allow less time."""
     table, configured = change.old.state.cluster.measured.table, change.new.placed.case.model.usage
     slow_starters = dict(find_slow_starters(change.old))
-    for key, owner in change.new.workloads.items():
+    for key, old, new in _pair_templates(change):
         old_key = change.old_key(key)
-        if old_key not in change.old.workloads:
-            continue
-        old, new = change.old.workloads[old_key].workload.template, owner.workload.template
-        if old is new:
-            continue
         if (usage := table.get(qualified_name(old_key))) and not find_usage(configured, *key[1:]):
             yield from _memory_limit_findings(key, usage, old, new)
         if old_key in slow_starters and _is_stricter(old, new):
@@ -65,6 +60,14 @@ def measured_findings(change: ReviewedChange) -> Iterator[Finding]:
         if key not in before or before[key].weight < finding.weight:
             yield replace(finding, cause=None, path=())  # The edit may be in the HPA or in the workload.
     yield from _load_cap_findings(change)
+
+
+def _pair_templates(change: ReviewedChange) -> Iterator[tuple[Key, PodTemplate, PodTemplate]]:
+    """Yield the old and new template of each workload that may have another one than before."""
+    for key, new in change.new.workloads.items():
+        old = change.old.workloads.get(change.old_key(key))
+        if old and old.workload.template is not new.workload.template:
+            yield key, old.workload.template, new.workload.template
 
 
 def _load_cap_findings(change: ReviewedChange) -> Iterator[Finding]:
@@ -80,12 +83,8 @@ def _load_cap_findings(change: ReviewedChange) -> Iterator[Finding]:
 def find_unmeasured_cuts(change: ReviewedChange) -> Iterator[MemoryCut]:
     """Yield the containers that get a lower memory limit, or their first one, in workloads without any usage."""
     table, configured = change.old.state.cluster.measured.table, change.new.placed.case.model.usage
-    for key, owner in change.new.workloads.items():
-        old_key = change.old_key(key)
-        if old_key not in change.old.workloads:
-            continue
-        old, new = change.old.workloads[old_key].workload.template, owner.workload.template
-        if old is new or table.get(qualified_name(old_key)) or find_usage(configured, *key[1:]):
+    for key, old, new in _pair_templates(change):
+        if table.get(qualified_name(change.old_key(key))) or find_usage(configured, *key[1:]):
             continue
         old_limits = _list_memory_limits(old)
         old_requests = {spec.name: spec.requests.get("memory", 0) for spec in long_running_containers(old)}
@@ -128,7 +127,7 @@ def _memory_limit_findings(key: Key, usage: WorkloadUsage, old: PodTemplate, new
         if spec.name not in after and limit_bytes < min(old_limits.get(spec.name, 0), pod_bytes):
             text = f"the memory limit of {spec.name} falls to {human_bytes(limit_bytes)}, and its usage is not measured"
             fix = "Add memory per container: kubectl top pods -A --containers, or --prometheus URL"
-            yield Finding.on(key, MEMORY_LIMIT, WARNING, text, fix=fix, workloads=(key,))
+            yield Finding.on_workload(key, MEMORY_LIMIT, WARNING, text, fix=fix)
 
 
 def _limit_finding(key: Key, template: PodTemplate, peak: MemoryPeak, old_bytes: float) -> Finding:
@@ -138,7 +137,7 @@ def _limit_finding(key: Key, template: PodTemplate, peak: MemoryPeak, old_bytes:
     if peak.container in names:
         path = (*path, "containers", names.index(peak.container), "resources", "limits", "memory")
     why = f"container {peak.container}" if peak.container and len(long_running_containers(template)) > 1 else ""
-    return Finding.on(
+    return Finding.on_workload(
         key,
         MEMORY_LIMIT,
         ERROR if is_exceeded else WARNING,
@@ -148,7 +147,6 @@ def _limit_finding(key: Key, template: PodTemplate, peak: MemoryPeak, old_bytes:
         why=f"usage is per pod, and assumed to be that of {why}" if peak.is_assumed else why,
         fix=f"Keep the memory limit of {qualified_name(key)} well above {used}, or its pods are OOMKilled",
         path=path,
-        workloads=(key,),
         weight=peak.peak_bytes / peak.limit_bytes,
         effect=Verdict.DEGRADED,
     )

@@ -9,12 +9,13 @@ from gxsim.analysis.connectivity.connection import Ruling
 from gxsim.analysis.connectivity.peers import ConnectionPeer
 from gxsim.analysis.outage.cluster_network import ClusterNetwork, policy_key
 from gxsim.commands.changes.review.base.change import ReviewedChange
-from gxsim.commands.changes.review.base.edits import at_path, differing_path
+from gxsim.commands.changes.review.base.edits import differing_path
 from gxsim.commands.changes.review.file_line import NOWHERE, FileLine
 from gxsim.commands.changes.review.findings import FieldPath, Key
 from gxsim.kube.netpol.connections import PortSet
 from gxsim.loader.files.documents import split_path
 from gxsim.model.k8s.network_policy import ACCEPT, DENY, EGRESS, INGRESS, NetworkPolicy
+from gxsim.util.nested_fields import field_at
 
 
 class EditLocation(NamedTuple):
@@ -90,7 +91,7 @@ class NetworkChange:
         """
         old, new = self.change.edits[key]
         if old and new:
-            before, after = at_path(old.value, path), at_path(new.value, path)
+            before, after = field_at(old.value, *path), field_at(new.value, *path)
             if before == after or not (is_new or after):
                 path, before, after = (), old.value, new.value
             path = (*path, *differing_path(before, after))

@@ -34,9 +34,8 @@ def find_node_dependent_denials(sides: NetworkChange) -> Iterator[tuple[Dependen
         target = sides.new.parties.services.get(called) or sides.new.parties.workloads.get(called)
         if target is None or dependency in old.denied:
             continue
-        if (dependency not in old.deniable or _is_edited(sides, source, target)) and node_pairs.has_new_denials(
-            source, target
-        ):
+        may_be_new = dependency not in old.deniable or _is_edited(sides, source, target)
+        if may_be_new and node_pairs.has_new_denials(source, target):
             yield dependency, source, target
 
 

@@ -8,11 +8,11 @@ from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.drain.node_removal import find_severe_loss, list_drifted_nodes
 from gxsim.analysis.edits.rollout_tables import DriftedNodeRow
 from gxsim.commands.changes.review.base.change import ReviewedChange
-from gxsim.commands.changes.review.base.edits import at_path
 from gxsim.commands.changes.review.findings import ERROR, NODE_DRIFT, WARNING, Finding
 from gxsim.kube.node_pools.drift import DELETED, find_changed_fields
 from gxsim.loader.node_pools.karpenter import KINDS
 from gxsim.model.k8s.node_pool import NodePool
+from gxsim.util.nested_fields import field_at
 from gxsim.util.units import counted, listed
 
 NODE_CLASSES = [kind for kind in KINDS if kind.endswith("NodeClass")]
@@ -38,17 +38,8 @@ def node_drift_findings(change: ReviewedChange) -> Iterator[Finding]:
 
 def _finding(pool: str, nodes: str, text: str, *, detail: str = "", fix: str = "") -> Finding:
     """Build a warning on the NodePool *pool*. *nodes* is the value of the column ``after``."""
-    return Finding(
-        object=pool,
-        rule=NODE_DRIFT,
-        severity=WARNING,
-        before="",
-        after=nodes,
-        message=f"{text} ({detail})" if detail else text,
-        summary=f"NodePool {pool}: {text}",
-        cause=("NodePool", "", pool),
-        fix=fix,
-    )
+    message, summary = f"{text} ({detail})" if detail else text, f"NodePool {pool}: {text}"
+    return Finding.on(("NodePool", "", pool), NODE_DRIFT, WARNING, message, after=nodes, summary=summary, fix=fix)
 
 
 def _simulated_findings(change: ReviewedChange, pool: str, rows: Sequence[DriftedNodeRow]) -> Iterator[Finding]:
@@ -66,7 +57,7 @@ def _simulated_findings(change: ReviewedChange, pool: str, rows: Sequence[Drifte
         verb = "may replace" if first.replaced is None else "cannot replace"
         fix = f"Resolve what keeps {names} on the old NodePool settings: {first.why}"
         finding = _finding(pool, "blocked", f"Karpenter {verb} the drifted {names}", detail=detail, fix=fix)
-        yield _as_unknown(finding) if first.replaced is None else finding
+        yield replace(finding, severity=ERROR, effect=Verdict.UNKNOWN) if first.replaced is None else finding
     if losing := [row for row in rows if row.loses]:
         nodes = [row.node for row in losing]
         text = f"local data or work on {listed(nodes, 2)} is lost"
@@ -98,8 +89,4 @@ def _unsimulated_findings(change: ReviewedChange, old: NodePool, new: NodePool) 
 def _differs(change: ReviewedChange, kind: str, name: str, path: tuple[str, ...]) -> bool:
     """Return True if the change edits the field at *path* of an existing cluster-scoped object."""
     old, new = change.edits.get((kind, "", name), (None, None))
-    return bool(old and new and at_path(old.value, path) != at_path(new.value, path))
-
-
-def _as_unknown(finding: Finding) -> Finding:
-    return replace(finding, severity=ERROR, effect=Verdict.UNKNOWN)
+    return bool(old and new and field_at(old.value, *path) != field_at(new.value, *path))

@@ -1,6 +1,6 @@
 """Report the effects of a change on PDBs, ResourceQuotas, LimitRanges and Service selectors."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from functools import cache
 
@@ -33,6 +33,7 @@ from gxsim.commands.changes.review.findings import (
     unmatched_selector_finding,
 )
 from gxsim.kube.controllers.admission.admission import Admission
+from gxsim.kube.state.cluster_state import ClusterState
 from gxsim.model.k8s.cluster import SCALABLE_KINDS
 from gxsim.model.k8s.denial import Denial
 from gxsim.util.units import listed
@@ -45,49 +46,34 @@ def pdb_and_quota_findings(change: ReviewedChange) -> Iterator[Finding]:
     for key in (key for key in change.affected_workloads if key[0] in SCALABLE_KINDS):
         yield from _pdb_findings(change, key)
     admission, policies = cache(Admission), [key for key in change.edits if key[0] in LIMIT_KINDS]
-    for pair in (
-        pair for pair in existing_workloads(change) if pair.key[0] != "Job" and _has_limits(change.new, pair.key[1])
-    ):
+    for pair in existing_workloads(change):
+        if pair.key[0] == "Job" or not _has_limits(change.new, pair.key[1]):
+            continue
         edited_limits = [key for key in policies if key[1] == pair.key[1]]
-        check_full_surge = bool(edited_limits) or pair.key in change.edits
-        effect, denial = _admission_effect(
-            change.new, admission(change.new.state), pair.key, whole_surge=check_full_surge
-        )
-        if (
-            denial
-            and effect
-            > _admission_effect(change.old, admission(change.old.state), pair.old_key, whole_surge=check_full_surge)[0]
-        ):
+        whole_surge = bool(edited_limits) or pair.key in change.edits
+        effect, denial = _admission_effect(change.new, admission, pair.key, whole_surge=whole_surge)
+        if denial and effect > _admission_effect(change.old, admission, pair.old_key, whole_surge=whole_surge)[0]:
             yield _quota_finding(pair, effect, denial, edited_limits)
     unready = {row.workload.key for row in change.rollout.unready}  # reported by the rollout rule
     for pair in new_workloads(change):
         if pair.key[0] == "Deployment" and pair.key not in unready and _has_limits(change.new, pair.key[1]):
-            effect, denial = _admission_effect(change.new, admission(change.new.state), pair.key, whole_surge=False)
+            effect, denial = _admission_effect(change.new, admission, pair.key, whole_surge=False)
             if denial and effect >= STUCK:
                 yield replace(_quota_finding(pair, effect, denial, ()), severity=WARNING)
     for pair in new_jobs(change):
         state = change.new.state
         if denial := next_pod_denial(state, admission(state), state.owners.index(pair.new)):
-            text = "pods are rejected"
-            detail = str(explain_denial(denial))
-            yield pair.finding("quota", ERROR, ("", "refused"), text, detail=detail, path=())
+            yield pair.finding("quota", ERROR, ("", "refused"), "pods are rejected", detail=str(explain_denial(denial)))
     if not change.is_restart:
         yield from _unmatched_selector_findings(change)
 
 
 def _pdb_findings(change: ReviewedChange, key: Key) -> Iterator[Finding]:
     """Report a workload whose PDBs newly block drains, or protect fewer of its pods."""
-    old, new, name = (
-        workload_pdb_coverage(change.old, change.old_key(key)),
-        workload_pdb_coverage(change.new, key),
-        qualified_name(key),
-    )
+    old, new = workload_pdb_coverage(change.old, change.old_key(key)), workload_pdb_coverage(change.new, key)
     if not (change.new.pods[key] or key in change.workloads_without_pods) or not (old.pdbs or new.pdbs):
         return
-    cause, names = (
-        change.edits.first((*new.keys, *old.keys, key)),
-        listed([pdb.name for pdb in new.pdbs or old.pdbs]),
-    )
+    names = listed([pdb.name for pdb in new.pdbs or old.pdbs])
     if new.pdbs and not new.allowed and (old.allowed or not old.pdbs):
         rule, severity = "drain", ERROR
         text = "drains are now blocked"
@@ -109,19 +95,16 @@ def _pdb_findings(change: ReviewedChange, key: Key) -> Iterator[Finding]:
         detail = f"PDB {names}: {old.limit_text} → {new.limit_text}"
     else:
         return
-    yield Finding(
-        object=name,
-        rule=rule,
-        severity=severity,
-        before=old.limit_text,
-        after=new.limit_text,
-        message=f"{text} ({detail})",
-        summary=f"{name}: {text}",
+    finding = WorkloadChange(change, key).finding(
+        rule,
+        severity,
+        (old.limit_text, new.limit_text),
+        text,
+        detail=detail,
         problem=text if rule == "drain" else "",
         fix=_find_drain_fix(change, key, new) if rule == "drain" else "",
-        cause=cause,
-        workloads=(key,),
     )
+    yield replace(finding, cause=change.edits.first((*new.keys, *old.keys, key)))
 
 
 def _find_drain_fix(change: ReviewedChange, key: Key, coverage: PdbCoverage) -> Proposal | str:
@@ -139,18 +122,17 @@ def _has_limits(side: ClusterView, namespace: str) -> bool:
 
 
 def _admission_effect(
-    side: ClusterView, admission: Admission, key: Key, *, whole_surge: bool
+    side: ClusterView, get_admission: Callable[[ClusterState], Admission], key: Key, *, whole_surge: bool
 ) -> tuple[int, Denial | None]:
     """Return the effect of admission on the workload's next rollout or replacement pod, and the denial behind it.
 
     The effect ranges from FINE to NOT_REPLACED, and higher is worse. For a CronJob, the next pod is tested. Unless
     *whole_surge* is set, only the first surge pod is.
     """
-    state, pods = side.state, side.pods[key]
+    state, pods, admission = side.state, side.pods[key], get_admission(side.state)
     if not pods:
-        denial = (
-            next_pod_denial(state, admission, state.owners.index(side.workloads[key])) if key[0] == "CronJob" else None
-        )
+        is_cron_job = key[0] == "CronJob"
+        denial = next_pod_denial(state, admission, state.owners.index(side.workloads[key])) if is_cron_job else None
         return NOT_REPLACED if denial else FINE, denial
     owner = int(state.pod_owner[pods[-1]])
     surge, unavailable = rollout_bounds(side, key)
@@ -175,7 +157,7 @@ def _quota_finding(pair: WorkloadChange, effect: int, denial: Denial, policies: 
     is_error = effect >= STUCK or any(key[2] == denial.exceeded_quota or key[0] == "LimitRange" for key in causes)
     cause, detail = pair.change.edits.first((*causes, pair.key)), str(explain_denial(denial))
     finding = pair.finding(
-        "quota", ERROR if is_error else WARNING, ("admitted", "refused"), what, detail=detail, path=(), cause=cause
+        "quota", ERROR if is_error else WARNING, ("admitted", "refused"), what, detail=detail, cause=cause
     )
     if denial.exceeded_quota and denial.resources:
         quota = f"{pair.key[1]}/{denial.exceeded_quota}"

@@ -20,11 +20,12 @@ from gxsim.commands.changes.check.rules.access_rules import (
 )
 from gxsim.commands.changes.diff.rules.access_edits import PATH_KINDS
 from gxsim.commands.changes.review.base.change import ReviewedChange
-from gxsim.commands.changes.review.base.edits import at_path, differing_path
+from gxsim.commands.changes.review.base.edits import differing_path
 from gxsim.commands.changes.review.base.inspection import Inspection
 from gxsim.commands.changes.review.findings import WARNING, Finding, Key
 from gxsim.loader.source_locations import ObjectField
 from gxsim.model.k8s.rbac import RBAC_KINDS
+from gxsim.util.nested_fields import field_at
 from gxsim.util.units import listed
 
 LOST_PERMISSION = "lost-permission"
@@ -33,10 +34,8 @@ MAX_LISTED_PERMISSIONS = 3  # groups of verbs in one message
 
 def permission_findings(change: ReviewedChange) -> Iterator[Finding]:
     """Report the permissions and escalation paths that *change* adds, and permissions that it takes from workloads."""
-    old, new = (
-        Inspection(change.old.placed, change.sides.old.objects),
-        Inspection(change.new.placed, change.sides.new.objects),
-    )
+    old = Inspection(change.old.placed, change.sides.old.objects)
+    new = Inspection(change.new.placed, change.sides.new.objects)
     causes = {key for key in change.edits if key[0] in PATH_KINDS}
     if any(key[0] in RBAC_KINDS for key in causes):
         yield from _new_privilege_findings(change, old, new)
@@ -105,15 +104,12 @@ def _new_token_findings(change: ReviewedChange, old: Inspection, new: Inspection
     """Warn of workloads that newly mount the token of a ServiceAccount that already had risky permissions."""
     mounted_before = {(group.workload, group.account) for group in old.groups if group.has_token}
     for account, groups in new.account_users.items():
-        for group in (
-            candidate
-            for candidate in groups
-            if candidate.has_token and (change.old_key(candidate.workload), account) not in mounted_before
-        ):
+        for group in groups:
+            if not group.has_token or (change.old_key(group.workload), account) in mounted_before:
+                continue
             holdings = GrantIndex(old.own_grants.get(account, ())).privileges()
-            kept = [
-                *group_by_privilege(holding for holding in holdings if holding.grant in new.own_grants.get(account, ()))
-            ]
+            grants = new.own_grants.get(account, ())
+            kept = [*group_by_privilege(holding for holding in holdings if holding.grant in grants)]
             if kept and group.workload not in new.escalation.paths:
                 privileges = listed([describe_privilege(privilege_holdings) for privilege_holdings in kept], 3)
                 text = f"the token of {account}, which {privileges}"
@@ -121,7 +117,6 @@ def _new_token_findings(change: ReviewedChange, old: Inspection, new: Inspection
                     object=group.name,
                     rule=PRIVILEGE,
                     severity=WARNING,
-                    before="",
                     after=privileges,
                     message=f"pods now mount {text}",
                     summary=f"{group.name} now mounts {text}",
@@ -176,7 +171,7 @@ def _is_unchanged(change: ReviewedChange, place: ObjectField) -> bool:
     """Return True if the field at *place* is the same on both sides."""
     old, new = change.edits.get(place.key, (None, None))
     return place.key not in change.edits or bool(
-        old and new and at_path(old.value, place.path) == at_path(new.value, place.path)
+        old and new and field_at(old.value, *place.path) == field_at(new.value, *place.path)
     )
 
 

@@ -48,7 +48,7 @@ def pinning_findings(change: ReviewedChange) -> Iterator[Finding]:
         if not combine_filters(masks).any():
             why = narrowest_filter(masks)
             fix = _propose_fix(pair, why)
-            yield pair.finding("pinned", ERROR, ("", "none"), "no node fits its pods", detail=why, path=(), fix=fix)
+            yield pair.finding("pinned", ERROR, ("", "none"), "no node fits its pods", detail=why, fix=fix)
 
 
 def _find_newly_unrestartable(change: ReviewedChange) -> dict[Key, RestartObstacle]:
@@ -70,19 +70,15 @@ def _unrestartable_finding(pair: WorkloadChange, obstacle: RestartObstacle) -> F
     cause = pair.change.edits.first(key for key in pair.change.edits if key[0] == "Node")
     text, fix = "a pod could not restart", f"Keep the pods of {pair.key[2]} running meanwhile, or add a node for them"
     states = "restarts", "Pending"
-    return pair.finding("restart", WARNING, states, text, detail=obstacle.reason, path=(), cause=cause, fix=fix)
+    return pair.finding("restart", WARNING, states, text, detail=obstacle.reason, cause=cause, fix=fix)
 
 
 def _pinned_findings(pair: WorkloadChange, old: NodeFilter, new: NodeFilter, *, is_unready: bool) -> Iterator[Finding]:
     """Report a workload whose replacement pods newly fit on no node, on one node only, or in one zone only."""
-    before, after = (
-        old.filter_replacements(pair.old_key, pair.templates[0]),
-        new.filter_replacements(pair.key, pair.templates[1]),
-    )
-    eligible_before, eligible_after = (
-        [nodes for nodes in map(combine_filters, before) if nodes.any()],
-        [*map(combine_filters, after)],
-    )
+    before = old.filter_replacements(pair.old_key, pair.templates[0])
+    after = new.filter_replacements(pair.key, pair.templates[1])
+    eligible_before = [nodes for nodes in map(combine_filters, before) if nodes.any()]
+    eligible_after = [*map(combine_filters, after)]
     stranded = [masks for masks, nodes in zip(after, eligible_after, strict=True) if not nodes.any()]
     if eligible_before and len(stranded) > len(before) - len(eligible_before):
         if not is_unready:  # otherwise the rollout rule reports it
@@ -91,7 +87,7 @@ def _pinned_findings(pair: WorkloadChange, old: NodeFilter, new: NodeFilter, *, 
             text = _describe_unschedulable(pair, new)
             detail = f"{why}; was {states[0]}"
             fix = _propose_fix(pair, why)
-            yield pair.finding("pinned", ERROR, states, text, detail=detail, path=(), cause=cause, fix=fix)
+            yield pair.finding("pinned", ERROR, states, text, detail=detail, cause=cause, fix=fix)
         return
     for level in (level for level in new.domains if not new.is_single_domain(level, new.domains[level] != "")):
         unpinned = [nodes for nodes in eligible_before if not old.is_single_domain(level, nodes)]
@@ -105,22 +101,17 @@ def _pinned_findings(pair: WorkloadChange, old: NodeFilter, new: NodeFilter, *, 
             and len(eligible_after) - len(pinned) < len(unpinned)
             and old.names(level, unpinned[0])
         ):
-            masks, nodes = next(
-                (candidate for candidate in pinned if not _was_pinned(candidate[1], old, new, eligible_before)),
-                pinned[0],
-            )
+            newly_pinned = (entry for entry in pinned if not _was_pinned(entry[1], old, new, eligible_before))
+            masks, nodes = next(newly_pinned, pinned[0])
             (why, cause), name = _cause(pair, before, masks), min(new.names(level, nodes))
             states = counted(len(old.names(level, unpinned[0])), level), name
-            pods = (
-                "its pods"
-                if len(pinned) == len(eligible_after) and len(new.names(level, np.any(eligible_after, 0))) == 1
-                else "some of its pods"
-            )
+            is_all = len(pinned) == len(eligible_after) and len(new.names(level, np.any(eligible_after, 0))) == 1
+            pods = "its pods" if is_all else "some of its pods"
             place = f"on {name}" if level == "node" else f"in zone {name}"
             text = f"{pods} can now run only {place}"
             detail = f"{why}; was {states[0]}"
             fix = _propose_fix(pair, why, np.flatnonzero(nodes).tolist(), is_zonal=level != "node")
-            yield pair.finding("pinned", ERROR, states, text, detail=detail, path=(), cause=cause, fix=fix)
+            yield pair.finding("pinned", ERROR, states, text, detail=detail, cause=cause, fix=fix)
             return
 
 
@@ -174,4 +165,4 @@ def _daemon_set_findings(pair: WorkloadChange, old: NodeFilter, new: NodeFilter)
         text = f"now runs on {states[1] if count else 'no node'}"
         detail = f"was {states[0]}"
         fix = _propose_fix(pair, narrowest_filter({name: masks[name] for name in (SELECTOR, TAINTS)}))
-        yield pair.finding("pinned", ERROR if count < 2 else WARNING, states, text, detail=detail, path=(), fix=fix)
+        yield pair.finding("pinned", ERROR if count < 2 else WARNING, states, text, detail=detail, fix=fix)

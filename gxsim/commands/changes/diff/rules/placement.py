@@ -143,11 +143,7 @@ def _weakened_finding(
     remark = ""
     if first.other == pair.key and (count := len({node.labels.get(first.key) for node in nodes})) > 1:
         remark = f". They still run {'on' if level == 'node' else 'in'} {counted(count, level)}"
-    path = (
-        pair.pod_field_path("topologySpreadConstraints")
-        if is_spread
-        else pair.pod_field_path("affinity", "podAntiAffinity")
-    )
+    path = pair.pod_field_path(*(["topologySpreadConstraints"] if is_spread else ["affinity", "podAntiAffinity"]))
     cause, path = (first.other, ("spec", "template", "metadata")) if is_same else (None, path)
     states = f"{kind} by {level}", _describe_rule(remaining, beside=first) if remaining else "none"
     severity = ERROR if first.is_hard else WARNING

@@ -5,7 +5,6 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 
 from gxsim.commands.changes.review.base.change import ClusterView, ReviewedChange
-from gxsim.commands.changes.review.base.edits import at_path
 from gxsim.commands.changes.review.findings import ERROR, WARNING, FieldPath, Finding, Key, qualified_name
 from gxsim.kube.apiserver.pod_security import (
     AUDIT,
@@ -26,6 +25,7 @@ from gxsim.loader.objects.objects import WORKLOADS
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.k8s.pod_security import NamespaceSecurity
+from gxsim.util.nested_fields import field_at
 from gxsim.util.units import counted, listed
 
 RULE = "pod-security"
@@ -197,6 +197,6 @@ def _located(change: ReviewedChange, finding: Finding, cause: Key, path: FieldPa
     document = change.edits[cause].new if cause in change.edits else None
     if document is None:
         return replace(finding, cause=cause)
-    while path and at_path(document.value, path) is None:
+    while path and field_at(document.value, *path) is None:
         path = path[:-1]
     return replace(finding, cause=cause, path=path, location=change.sides.locate(document, path))

@@ -14,7 +14,7 @@ from gxsim.commands.changes.check.rules.reference_rules import (
     missing_target_finding,
 )
 from gxsim.commands.changes.review.base.change import ReviewedChange
-from gxsim.commands.changes.review.findings import ERROR, WARNING, Finding, Key, qualified_name
+from gxsim.commands.changes.review.findings import ERROR, WARNING, Finding, Key, find_unready_workloads, qualified_name
 from gxsim.kube.apiserver.admission_context import SYSTEM_PRIORITIES
 from gxsim.kube.apiserver.pod_references import find_absent_references
 from gxsim.kube.state import Owner
@@ -60,28 +60,18 @@ class ReferenceChanges:
                     {reference.target: reference for reference in find_references(document, key[1])}
                     for document in edit
                 )
-                yield (
-                    key,
-                    [old[target] for target in old if target not in new],
-                    [new[target] for target in new if target not in old],
-                )
+                removed = [old[target] for target in old if target not in new]
+                yield key, removed, [new[target] for target in new if target not in old]
 
     def findings(self, known: Sequence[Finding]) -> Iterator[Finding]:
         """Report likely misspelt names, possibly lower priorities and removed classes.
 
         Workloads that a *known* finding says do not start are skipped.
         """
-        stuck = {
-            key
-            for finding in known
-            if finding.rule == "not-ready" and finding.severity == ERROR
-            for key in finding.workloads
-        }
+        stuck = find_unready_workloads(known)
         for key, removed, added in self.edited():
             if key not in stuck:
-                yield from filter(
-                    None, (self._likely_missing(key, reference) for reference in added if self.lacks(reference.target))
-                )
+                yield from self._likely_missing(key, added)
                 yield from self._priority_findings(key, removed, added)
                 yield from self._new_secret_findings(key)
 
@@ -93,23 +83,22 @@ class ReferenceChanges:
         gone = [key for key in edits if key[0] in WITHOUT_CLASS and key[0] != PRIORITY and edits.removes(key)]
         users = _referrers(self.change.sides.new.objects) if gone else {}
         for key in (key for key in gone if key in users):
-            yield Finding(
-                object=key[2],
-                rule="removed",
-                severity=ERROR if key[0] == "RuntimeClass" else WARNING,  # no pod is admitted without it
+            yield Finding.on(
+                key,
+                "removed",
+                ERROR if key[0] == "RuntimeClass" else WARNING,  # no pod is admitted without it
+                f"the {key[0]} is removed, but {users[key][0]} {qualified_name(users[key])} still uses it",
                 before=f"a {key[0]}",
                 after="none",
-                message=f"the {key[0]} is removed, but {users[key][0]} {qualified_name(users[key])} still uses it",
                 summary=f"{key[0]} {key[2]} is removed",
-                cause=key,
             )
 
-    def _likely_missing(self, key: Key, reference: ObjectReference) -> Finding | None:
-        """Return a warning on an undefined target, unless the old side already referred to it."""
-        if reference.target in self.in_use:
-            return None
-        finding = missing_target_finding(key, reference, self.defined, self.change.sides.new)
-        return replace(finding, workloads=(key,)) if finding and key in self.change.new.workloads else finding
+    def _likely_missing(self, key: Key, added: Sequence[ObjectReference]) -> Iterator[Finding]:
+        """Warn of the undefined targets of the *added* references, unless the old side already referred to them."""
+        for reference in added:
+            is_new = self.lacks(reference.target) and reference.target not in self.in_use
+            if is_new and (finding := missing_target_finding(key, reference, self.defined, self.change.sides.new)):
+                yield replace(finding, workloads=(key,)) if key in self.change.new.workloads else finding
 
     def _priority_findings(
         self, key: Key, removed: Sequence[ObjectReference], added: Sequence[ObjectReference]
@@ -119,9 +108,8 @@ class ReferenceChanges:
             next((reference for reference in group if reference.target[0] == PRIORITY), None)
             for group in (removed, added)
         )
-        if old is None or not (
-            unknown := [reference.target[2] for reference in (old, new) if reference and self.lacks(reference.target)]
-        ):
+        unknown = [reference.target[2] for reference in (old, new) if reference and self.lacks(reference.target)]
+        if old is None or not unknown:
             return
         before, after = old.target[2], new.target[2] if new else "none"
         if after in SYSTEM_PRIORITIES:  # higher than any other class
@@ -129,17 +117,15 @@ class ReferenceChanges:
         workload = self.change.old.workloads.get(self.change.old_key(key))
         had_priority = before not in unknown and workload is not None and workload.workload.template.priority > 0
         why = f"the input lacks the value of {' and '.join(unknown)}"
-        yield Finding(
-            object=qualified_name(key),
-            rule="priority",
-            severity=ERROR if had_priority else WARNING,
+        yield Finding.on_workload(
+            key,
+            "priority",
+            ERROR if had_priority else WARNING,
+            f"PriorityClass {before} → {after} may lower its priority ({why})",
             before=before,
             after=after,
-            message=f"PriorityClass {before} → {after} may lower its priority ({why})",
             summary=f"{qualified_name(key)}: PriorityClass {before} → {after}",
-            cause=key,
             path=old.path,
-            workloads=(key,),
         )
 
     def missing_objects(self, findings: Sequence[Finding]) -> Iterator[Key]:
@@ -153,14 +139,11 @@ class ReferenceChanges:
             classes = [reference for reference in (*added, *removed) if reference.target[0] != "IngressClass"]
             if not removed:
                 classes = [new for new in classes if new.target[0] != PRIORITY or new.target not in self.in_use]
-            targets = [
-                reference.target
-                for reference in classes
-                if (key, reference.path) not in reported_fields and self.lacks(reference.target)
-            ]
+            for reference in classes:
+                if (key, reference.path) not in reported_fields and self.lacks(reference.target):
+                    yield reference.target
             if key not in reported_workloads:
-                targets += self._required(key)
-            yield from targets
+                yield from self._required(key)
 
     def _required(self, key: Key) -> list[Key]:
         """List the missing objects that the pods of *key* newly need, and a missing ServiceAccount that they leave."""
@@ -189,4 +172,4 @@ class ReferenceChanges:
             names = listed([target[2] for target in required], 2)
             text = f"new pods start only if Secret {names} exists (not in the input)"
             fix = f"Create Secret {names} in {key[1]} before the change is applied"
-            yield Finding.on(key, "not-ready", WARNING, text, fix=fix, workloads=(key,))
+            yield Finding.on_workload(key, "not-ready", WARNING, text, fix=fix)

@@ -6,7 +6,6 @@ from dataclasses import replace
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.commands.changes.diff.rules.removal import RECREATED
 from gxsim.commands.changes.review.base.change import ReviewedChange
-from gxsim.commands.changes.review.base.edits import at_path
 from gxsim.commands.changes.review.file_line import FileLine
 from gxsim.commands.changes.review.findings import ERROR, WARNING, Finding, Key, qualified_name
 from gxsim.loader.apply.immutable_fields import PVC_KIND
@@ -18,6 +17,7 @@ from gxsim.loader.files.documents import Document
 from gxsim.loader.objects.hooks import metadata_marks, recreating_tool
 from gxsim.model.base.origin import DeployTool, OwningRelease
 from gxsim.model.k8s.cluster import POD_REPLACING_KINDS
+from gxsim.util.nested_fields import field_at
 
 _STRATEGY = ("spec", "strategy")
 
@@ -93,17 +93,16 @@ def _recreation_findings(change: ReviewedChange, key: Key, document: Document, d
     loss = "it with its data" if holds_data else "all its pods at once"
     is_error = is_certain or (holds_data and deletion.cause is DeletionCause.RELEASE_REMOVED)
     place = owner if owner and deletion.cause is not DeletionCause.RELEASE_REMOVED else release
-    yield Finding(
-        object=qualified_name(key),
-        rule="removed",
-        severity=ERROR if is_error else WARNING,
+    yield Finding.on(
+        key,
+        "removed",
+        ERROR if is_error else WARNING,
+        f"{event} {release.ref.with_kind} {deletes} {loss}",
         before=release.ref.with_kind,
         after=RECREATED,
-        message=f"{event} {release.ref.with_kind} {deletes} {loss}",
         summary=f"{release.tool.value} {deletes} {key[0]} {qualified_name(key)} before it is created again",
         fix=fix,
         effect=Verdict.DATA_LOSS if holds_data else Verdict.OUTAGE,
-        cause=key,
         workloads=(key,) if key in change.new.workloads else (),
         location=FileLine(change.sides.displayed_name(place.file), place.line),
     )
@@ -135,7 +134,6 @@ def _rejection_findings(change: ReviewedChange) -> Iterator[Finding]:
                 object=str(release.ref),
                 rule="refused",
                 severity=ERROR if is_certain else WARNING,
-                before="",
                 after="rejected",
                 message=f"{controller} {outcome} it: {rejection.problem}",
                 summary=f"{controller} {outcome} {release.ref.with_kind}",
@@ -155,10 +153,10 @@ def _strategy_findings(change: ReviewedChange) -> Iterator[Finding]:
         release = new.release if new else None
         if not (old and new and release) or key[0] != "Deployment" or release.tool is not DeployTool.FLUX:
             continue
-        before, after = (at_path(document.value, (*_STRATEGY, "type")) for document in (old, new))
+        before, after = (field_at(document.value, *_STRATEGY, "type") for document in (old, new))
         if (
             before != after == "Recreate"
-            and not at_path(old.value, (*_STRATEGY, "rollingUpdate"))
+            and not field_at(old.value, *_STRATEGY, "rollingUpdate")
             and not recreating_tool(new)
         ):
             yield Finding.on(

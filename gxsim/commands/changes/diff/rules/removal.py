@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 from dataclasses import replace
+from typing import Any
 
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.targets.severe_harm import SevereHarm
@@ -60,7 +61,7 @@ def removal_findings(change: ReviewedChange) -> Iterator[Finding]:
             names := sorted(owner.name for owner in change.new.workloads_by_namespace.get(key[2], ()))
         ):
             text = f"the Namespace is removed, so pruning deletes {listed(names, 3)}"
-            yield replace(_removed(key, counted(len(names), "workload"), text, ERROR), effect=Verdict.PERMANENT_OUTAGE)
+            yield _removed(key, counted(len(names), "workload"), text, ERROR, effect=Verdict.PERMANENT_OUTAGE)
     immutable = dict(find_recreated_objects(change.sides.old.objects, change.sides.new.objects))
     for key in change.edits:
         is_updated = key in change.old.workloads and key in change.new.workloads
@@ -119,13 +120,13 @@ def _lost_pvc_findings(change: ReviewedChange, key: Key) -> Iterator[Finding]:
         if is_reinstalled or continues:
             text = f"{deletion.release.ref.with_kind} is reinstalled, which deletes the PVC and its data"
             fix = f"Keep the names of {deletion.release.ref}, or migrate the data of {qualified_name(key)} first"
-            yield replace(_removed(key, "a PVC", text, ERROR), effect=Verdict.DATA_LOSS, fix=fix)
+            yield _removed(key, "a PVC", text, ERROR, effect=Verdict.DATA_LOSS, fix=fix)
             return
     if deletion and _is_deleted_with_pvc(change.old.state, qualified_name(key)):
-        finding = _removed(key, "a PVC", "the PVC is removed, and its PV is deleted with it (reclaim policy Delete)")
+        text = "the PVC is removed, and its PV is deleted with it (reclaim policy Delete)"
         fix = f"Back up the data of {qualified_name(key)}, and accept its loss with an exception for the rule data-loss"
         summary = f"removing PVC {qualified_name(key)} deletes its data"
-        yield replace(finding, summary=summary, fix=fix).with_severe_harm(SevereHarm.LOST_DATA)
+        yield _removed(key, "a PVC", text, summary=summary, fix=fix).with_severe_harm(SevereHarm.LOST_DATA)
     else:
         yield _removed(key, "a PVC", "the PVC is removed, and its data may be lost")
 
@@ -141,21 +142,13 @@ def _is_deleted_with_pvc(state: ClusterState, key: str) -> bool:
     return bool(pvc.volume) and source is not None and source.reclaim_policy == "Delete"
 
 
-def _removed(key: Key, before: str, text: str, severity: str = WARNING) -> Finding:
+def _removed(key: Key, before: str, text: str, severity: str = WARNING, **fields: Any) -> Finding:
     """Build the finding that the object *key* is removed.
 
     *before* describes its old state, and *text* is the message.
     """
-    return Finding(
-        object=qualified_name(key),
-        rule="removed",
-        severity=severity,
-        before=before,
-        after="none",
-        message=text,
-        summary=f"{key[0]} {qualified_name(key)} is removed",
-        cause=key,
-    )
+    defaults = {"before": before, "after": "none", "summary": f"{key[0]} {qualified_name(key)} is removed"}
+    return Finding.on(key, "removed", severity, text, **defaults | fields)
 
 
 def _replaced(change: ReviewedChange, key: Key, replacement: Key) -> Finding:
@@ -166,11 +159,14 @@ def _replaced(change: ReviewedChange, key: Key, replacement: Key) -> Finding:
     loses_data = bool(change.old.workloads[key].workload.claim_templates)
     summary = f"{replacement[0]} {qualified_name(replacement)} replaces {key[0]} {qualified_name(key)}"
     text = f"replaces {key[0]} {key[2]}{' and starts with empty volumes' if loses_data else ''}"
-    finding = _removed(replacement, f"{key[0]} {key[2]}", text, ERROR if loses_data else WARNING)
-    finding = replace(finding, fix=f"Confirm that nothing still refers to {qualified_name(key)}")
+    after, fix = f"{replacement[0]} {replacement[2]}", f"Confirm that nothing still refers to {qualified_name(key)}"
+    finding = _removed(
+        replacement, f"{key[0]} {key[2]}", text, after=after, summary=summary, path=("metadata", "name"), fix=fix
+    )
     if loses_data:
-        finding = replace(finding, effect=Verdict.DATA_LOSS, fix=f"Keep the name {key[2]}, or migrate its PVCs first")
-    return replace(finding, after=f"{replacement[0]} {replacement[2]}", summary=summary, path=("metadata", "name"))
+        fix = f"Keep the name {key[2]}, or migrate its PVCs first"
+        return replace(finding, severity=ERROR, effect=Verdict.DATA_LOSS, fix=fix)
+    return finding
 
 
 def _retired(change: ReviewedChange, key: Key, pods: str) -> Finding:
@@ -192,8 +188,8 @@ def _removed_pvc_findings(pair: WorkloadChange) -> Iterator[Finding]:
         if pair.change.edits.removes(key):
             text = "new pods stay Pending"
             detail = f"{key[0]} {key[2]} is removed"
-            finding = pair.finding("removed", ERROR, (key[2], "none"), text, detail=detail, path=(), cause=key)
-            yield replace(finding, fix=f"Keep PVC {qualified_name(key)}, or remove the volume from {pair.name}")
+            fix = f"Keep PVC {qualified_name(key)}, or remove the volume from {pair.name}"
+            yield pair.finding("removed", ERROR, (key[2], "none"), text, detail=detail, cause=key, fix=fix)
 
 
 def _missing_object_findings(change: ReviewedChange, key: Key) -> Iterator[Finding]:
@@ -207,9 +203,8 @@ def _missing_object_findings(change: ReviewedChange, key: Key) -> Iterator[Findi
     known = {*find_absent_references(change.old.state.cluster, old.workload.template)} if old and lacking else set()
     for required in (required for required in lacking if required not in known):
         source, is_secret = required[:3], required.kind == "Secret"
-        is_removed = source in change.edits and required not in find_absent_references(
-            change.old.state.cluster, template
-        )
+        old_cluster = change.old.state.cluster
+        is_removed = source in change.edits and required not in find_absent_references(old_cluster, template)
         is_sure = bool(required.key) or is_removed
         if not is_sure and (is_secret or source in change.external_objects):
             continue
@@ -219,15 +214,13 @@ def _missing_object_findings(change: ReviewedChange, key: Key) -> Iterator[Findi
         if not is_error:
             fate += " unless it is created elsewhere"
         text = f"new pods {fate} ({what} is {'removed' if is_removed else 'not in the input'})"
-        yield Finding(
-            object=qualified_name(key),
-            rule="removed" if is_removed else "not-ready",
-            severity=ERROR if is_error else WARNING,
-            before="",
+        yield Finding.on_workload(
+            key,
+            "removed" if is_removed else "not-ready",
+            ERROR if is_error else WARNING,
+            text,
             after=f"no {what}",
-            message=text,
             summary=f"{qualified_name(key)} lacks {what}",
             fix=f"Provide {what}, or remove the reference from {qualified_name(key)}",
             cause=source if is_removed else key,
-            workloads=(key,),
         )

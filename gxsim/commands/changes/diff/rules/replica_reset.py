@@ -9,15 +9,15 @@ from gxsim.analysis.inputs.rollout_run import ManifestRollout
 from gxsim.analysis.overlay.state_overlay import as_snapshot_case
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.analysis.utilisation.meter import has_load
-from gxsim.commands.changes.diff.rules.workload import WorkloadChange, find_hpa
+from gxsim.commands.changes.diff.rules.workload import WorkloadChange, edited_workloads, find_hpa
 from gxsim.commands.changes.review.base.change import ReviewedChange
-from gxsim.commands.changes.review.base.edits import at_path
 from gxsim.commands.changes.review.findings import WARNING, Finding, Key, qualified_name
 from gxsim.commands.changes.review.source.drift import index_by_key
 from gxsim.loader.files.documents import Document
 from gxsim.loader.objects.hpa import KIND as HPA_KIND
 from gxsim.model.k8s.hpa import HorizontalPodAutoscaler
 from gxsim.simulation.results.overloads import Overload
+from gxsim.util.nested_fields import field_at
 from gxsim.util.units import counted
 
 REPLICAS = ("spec", "replicas")
@@ -25,8 +25,7 @@ REPLICAS = ("spec", "replicas")
 
 def replica_reset_findings(change: ReviewedChange) -> Iterator[Finding]:
     """Warn of each workload that the change scales below the size that its HPA maintains. Even a new image does so."""
-    pairs = (WorkloadChange(change, key) for key in change.edits if key in change.new.workloads)
-    findings = {pair.key: finding for pair in pairs if (finding := _find_reset(pair))}
+    findings = {pair.key: finding for pair in edited_workloads(change) if (finding := _find_reset(pair))}
     overloads = _simulate_resets(change, {key: int(finding.after) for key, finding in findings.items()})
     for key, finding in findings.items():
         if overload := overloads.get(key):
@@ -34,9 +33,8 @@ def replica_reset_findings(change: ReviewedChange) -> Iterator[Finding]:
             finding = replace(finding, message=finding.message + clause, summary=finding.summary + clause)
         yield finding
     yield from (finding for finding in _raised_minimum_findings(change) if finding.workloads[0] not in findings)
-    for key in change.edits:
-        if key in change.new.workloads:
-            yield from _lost_zero_findings(WorkloadChange(change, key))
+    for pair in edited_workloads(change):
+        yield from _lost_zero_findings(pair)
 
 
 def _raised_minimum_findings(change: ReviewedChange) -> Iterator[Finding]:
@@ -47,7 +45,7 @@ def _raised_minimum_findings(change: ReviewedChange) -> Iterator[Finding]:
         key, document = hpa.target, documents.get(hpa.target)
         if hpa.key not in edited or document is None or document.is_live or key not in change.new.workloads:
             continue
-        replicas, pair = at_path(document.value, REPLICAS), WorkloadChange(change, key)
+        replicas, pair = field_at(document.value, *REPLICAS), WorkloadChange(change, key)
         if pair.is_new:
             continue
         old_hpa = find_hpa(*pair.sides[0])
@@ -69,11 +67,11 @@ def _lost_zero_findings(pair: WorkloadChange) -> Iterator[Finding]:
     It then gets the API's default, or the count of a base that a patch no longer overrides.
     """
     old, new = pair.change.edits[pair.key]
-    if not (old and new) or old.is_live or at_path(old.value, REPLICAS) != 0 or not pair.new.replicas:
+    if not (old and new) or old.is_live or field_at(old.value, *REPLICAS) != 0 or not pair.new.replicas:
         return
     if find_hpa(*pair.sides[1]):  # an HPA does not scale a workload up from 0, so its author must remove that
         return
-    replicas = at_path(new.value, REPLICAS)
+    replicas = field_at(new.value, *REPLICAS)
     if replicas is None or _loses_override(old, new) or pair.change.sides.sources.lacks_edit_to(new, replicas):
         text = f"replicas: 0 is no longer set, so it starts {counted(pair.new.replicas, 'pod')}"
         fix = f"Restore replicas: 0 if {pair.name} must stay stopped"
@@ -97,7 +95,7 @@ def _find_reset(pair: WorkloadChange) -> Finding | None:
     hpa, edit = find_hpa(*pair.sides[1]), pair.change.edits.get(pair.key)
     if not (hpa and edit and edit.old and edit.new):
         return None
-    old, new, running = at_path(edit.old.value, REPLICAS), at_path(edit.new.value, REPLICAS), pair.new.replicas
+    old, new, running = field_at(edit.old.value, *REPLICAS), field_at(edit.new.value, *REPLICAS), pair.new.replicas
     if isinstance(new, int) and 0 < new < running:
         is_lowered = not isinstance(old, int) or new < old
         if is_lowered or pair.old.workload.uid:
@@ -105,9 +103,8 @@ def _find_reset(pair: WorkloadChange) -> Finding | None:
     elif isinstance(old, int) and new is None and running > 1:
         text = f"removing replicas scales {running} → 1 once, until HPA {hpa.name} reacts"
         detail = "with Helm or client-side apply"
-        finding = pair.finding("replicas", WARNING, (str(running), "1"), text, detail=detail, path=("spec",))
         fix = f"Apply {pair.name} at low load. With kubectl, first remove replicas with kubectl apply edit-last-applied"
-        return replace(finding, fix=fix)
+        return pair.finding("replicas", WARNING, (str(running), "1"), text, detail=detail, path=("spec",), fix=fix)
     return None
 
 

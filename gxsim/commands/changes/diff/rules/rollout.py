@@ -4,6 +4,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from itertools import groupby
 from math import inf
+from typing import Any
 
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.drain.blockers import HOST_PATH, LOCAL_DATA, OUT_OF_MEMORY, TOLERATES_CORDON
@@ -26,7 +27,7 @@ from gxsim.commands.changes.diff.rules.node_drift import node_drift_findings
 from gxsim.commands.changes.diff.rules.rollout_scale import RolloutClass, classify_downtime, stalled_before
 from gxsim.commands.changes.diff.rules.surge import surge_findings
 from gxsim.commands.changes.diff.rules.unready_pods import unready_findings
-from gxsim.commands.changes.diff.rules.workload import WorkloadChange
+from gxsim.commands.changes.diff.rules.workload import WorkloadChange, edited_workloads
 from gxsim.commands.changes.review.base.change import ClusterView, ReviewedChange
 from gxsim.commands.changes.review.base.next_pod import rollout_bounds, workload_size
 from gxsim.commands.changes.review.findings import ERROR, INFO, WARNING, Finding, Key, qualified_name
@@ -53,7 +54,7 @@ from gxsim.util.units import counted, human_duration
 TIMING_NOISE_S = 5.0  # assumed difference in downtime between two runs of the same rollout
 
 
-def rollout_findings(change: ReviewedChange, known: Sequence[Finding] = ()) -> Iterator[Finding]:
+def rollout_findings(change: ReviewedChange, known: Sequence[Finding]) -> Iterator[Finding]:
     """Report rejected updates, stalled rollouts, outages and blocked drains during this rollout or the next.
 
     Unready pods are left out if a *known* finding on Pod Security, or on a CronJob's quota or nodes, explains them.
@@ -86,22 +87,9 @@ def rollout_findings(change: ReviewedChange, known: Sequence[Finding] = ()) -> I
         yield from rule(change)
 
 
-def _finding(key: Key, rule: str, severity: str, states: tuple[str, str], text: str, summary: str) -> Finding:
-    """Build a rollout finding on the object *key*.
-
-    *states* are the values before and after, and *text* is the message.
-    """
-    return Finding(
-        object=qualified_name(key),
-        rule=rule,
-        severity=severity,
-        before=states[0],
-        after=states[1],
-        message=text,
-        summary=summary,
-        workloads=(key,),
-        effect=Verdict.DEGRADED,
-    )
+def _finding(key: Key, rule: str, severity: str, text: str, **fields: Any) -> Finding:
+    """Build a rollout finding on the object *key*. Its cause is looked up later, among the edits."""
+    return Finding.on_workload(key, rule, severity, text, cause=None, effect=Verdict.DEGRADED, **fields)
 
 
 def _erased_data_findings(change: ReviewedChange) -> Iterator[Finding]:
@@ -122,7 +110,7 @@ def _erased_data_findings(change: ReviewedChange) -> Iterator[Finding]:
                 place += f" that is mounted at {misplaced.image_volume or misplaced.directory or 'its data directory'}"
             name, text = qualified_name(key), "the rollout erases its data, which is on no persistent volume"
             summary = f"the rollout erases the data of {name}"
-            finding = _finding(key, DATA_LOSS, WARNING, ("", "starts empty"), text, summary)
+            finding = _finding(key, DATA_LOSS, WARNING, text, after="starts empty", summary=summary)
             fix = f"Back up {name} first, and keep its data {place}"
             yield replace(finding, effect=Verdict.DATA_LOSS, fix=fix).with_severe_harm(harm)
 
@@ -316,7 +304,7 @@ def _pending_victim_findings(change: ReviewedChange) -> Iterator[Finding]:
         if stays_down:
             summary = f"the rollout {verb} {name} down permanently{remark}"
         text = f"preemption {verb} {pods} Pending{remark}"
-        finding = _finding(key, "preempted", WARNING, (str(before), str(most)), text, summary)
+        finding = _finding(key, "preempted", WARNING, text, before=str(before), after=str(most), summary=summary)
         if stays_down and name in workloads_without_service(change.old.state):  # a Service has its own finding
             finding = finding.with_severe_harm(SevereHarm.ENDLESS_OUTAGE)
         yield replace(finding, fix=change.unblocker.propose_for_preemption(Preempted(name, preemptor)))
@@ -365,23 +353,19 @@ def _preempted_and_held_findings(change: ReviewedChange) -> Iterator[Finding]:
         key = row.workload.key
         cause = Preempted(qualified_name(key), change.rollout.find_preemptor([key]))
         text = f"{counted(row.pods, 'pod')} preempted by {cause.by}"
-        states = str(baseline.get(row.workload, 0)), str(row.pods)
-        finding = _finding(key, "preempted", WARNING, states, text, f"{cause.name}: {text}")
-        yield replace(finding, fix=change.unblocker.propose_for_preemption(cause))
+        before, fix = str(baseline.get(row.workload, 0)), change.unblocker.propose_for_preemption(cause)
+        yield _finding(key, "preempted", WARNING, text, before=before, after=str(row.pods), fix=fix)
     held = {row.workload for row in change.restart.held}
     for rollout in (row for row in change.rollout.held if row.workload not in held):
         key, text = rollout.workload.key, f"not all pods get the new template ({rollout.why})"
-        yield _finding(key, "held", WARNING, ("", "held"), text, f"{qualified_name(key)} does not roll out to all pods")
-
-
-def _edited(change: ReviewedChange) -> Iterator[WorkloadChange]:
-    return (WorkloadChange(change, key) for key in change.edits if key in change.new.workloads)
+        summary = f"{qualified_name(key)} does not roll out to all pods"
+        yield _finding(key, "held", WARNING, text, after="held", summary=summary)
 
 
 def _paused_findings(change: ReviewedChange) -> Iterator[Finding]:
     """Warn of workloads that the change pauses or suspends."""
     held = {row.workload.key for row in change.rollout.held}
-    for pair in _edited(change):
+    for pair in edited_workloads(change):
         old, new = pair.old.workload, pair.new.workload
         if new.paused and not old.paused and pair.key not in held:
             text = "the rollout is paused"
@@ -396,7 +380,7 @@ def _paused_findings(change: ReviewedChange) -> Iterator[Finding]:
 def _unknown_scheduler_findings(change: ReviewedChange) -> Iterator[Finding]:
     """Warn of pods that newly name a scheduler for which the input shows no evidence."""
     sides = change.sides.new, change.sides.old
-    for pair in (*_edited(change), *(WorkloadChange(change, key) for key in change.edited_hooks)):
+    for pair in (*edited_workloads(change), *(WorkloadChange(change, key) for key in change.edited_hooks)):
         old, new = (template.scheduler_name for template in pair.templates)
         if (new != old or pair.is_new) and not any(is_scheduler_known(side, new) for side in sides):
             text = f"new pods stay Pending unless scheduler {new} is running"
@@ -427,10 +411,11 @@ def _node_removal_findings(change: ReviewedChange) -> Iterator[Finding]:
             summary = f"{worst.pod} loses its data" if worst.pod else f"removing {name} deletes the data of a PV"
         elif emptied:
             summary = f"{emptied[0].pod} restarts without its data"
-        states = "", "blocked" if worst.blocks or worst.cause == OUT_OF_MEMORY else "harms"
-        finding = _finding(key, "drain", WARNING, states, text, summary)
+        after = "blocked" if worst.blocks or worst.cause == OUT_OF_MEMORY else "harms"
         fix = f"Run gxsim drain {name}, and resolve what it reports before removing the node"
-        finding = replace(finding, fix=fix, deletes_files=bool(emptied))
+        finding = _finding(
+            key, "drain", WARNING, text, after=after, summary=summary, fix=fix, deletes_files=bool(emptied)
+        )
         errors = [obstacle for obstacle in (worst, *others) if verdicts[obstacle].is_error]
         if all(verdicts[obstacle] is Verdict.DATA_LOSS for obstacle in errors):
             names = (find_obstacle_impact(change.old.state, obstacle).name for obstacle in errors)
@@ -440,5 +425,7 @@ def _node_removal_findings(change: ReviewedChange) -> Iterator[Finding]:
     for row, node in enumerate(old.nodes):
         if node.name not in change.new.state.node_index and node.name not in drifted:
             pods = counted(int((old.pod_active & (old.pod_node == row)).sum()), "pod")
-            text = f"the node is removed, with {pods} on it"
-            yield _finding(("Node", "", node.name), "removed", WARNING, (pods, "none"), text, f"{node.name} is removed")
+            text, summary = f"the node is removed, with {pods} on it", f"{node.name} is removed"
+            yield _finding(
+                ("Node", "", node.name), "removed", WARNING, text, before=pods, after="none", summary=summary
+            )

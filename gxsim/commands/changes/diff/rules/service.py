@@ -73,11 +73,8 @@ def _lost_endpoint_findings(
         path, what = ("spec", "selector"), "left without a selector"
         text = "the selector is removed, and no manifest defines endpoints"
     elif key in manual_endpoints[0]:
-        cause, what, text = (
-            manual_endpoints[0][key],
-            "left without endpoints",
-            "its endpoints are removed, and it has no selector",
-        )
+        cause, what = manual_endpoints[0][key], "left without endpoints"
+        text = "its endpoints are removed, and it has no selector"
     else:
         return
     yield Finding(
@@ -141,18 +138,16 @@ def _new_port_findings(change: ReviewedChange, key: Key, old: Service | None, ne
     """Warn of an undeclared targetPort that is new, or that selected no pod before."""
     before = old.ports if old and _selected_workloads(change.old, old) else ()
     workloads = _selected_workloads(change.new, new)
-    for undeclared in find_undeclared_ports(
-        new, [change.new.workloads[workload].workload.template for workload in workloads]
-    ):
+    templates = [change.new.workloads[workload].workload.template for workload in workloads]
+    for undeclared in find_undeclared_ports(new, templates):
         if not any(_is_same_port(port, undeclared.port) for port in before):
             is_edited = old is None or old.ports != new.ports
-            yield Finding(
-                object=qualified_name(key),
-                rule="no-endpoint",
-                severity=WARNING,
-                before="",
+            yield Finding.on(
+                key,
+                "no-endpoint",
+                WARNING,
+                f"requests to port {undeclared.port.port} likely fail (it {undeclared.problem})",
                 after=f"no containerPort {format_port(undeclared.port.target_port, undeclared.port.protocol)}",
-                message=f"requests to port {undeclared.port.port} likely fail (it {undeclared.problem})",
                 summary=f"Service {qualified_name(key)} {undeclared.problem}",
                 cause=key if is_edited else change.edits.first((*workloads, key)),
                 path=("spec", "ports", undeclared.position) if is_edited else (),
@@ -191,13 +186,12 @@ def _route_findings(change: ReviewedChange, old: Services, new: Services) -> Ite
         if backend.service in new and backend.service not in routed
     }
     for route in filter(change.edits.removes, unrouted):
-        yield Finding(
-            object=qualified_name(route),
-            rule="removed",
-            severity=WARNING,
+        yield Finding.on(
+            route,
+            "removed",
+            WARNING,
+            f"the {route[0]} is removed, and no other route reaches Service {qualified_name(unrouted[route])}",
             before=f"a route to {qualified_name(unrouted[route])}",
             after="none",
-            message=f"the {route[0]} is removed, and no other route reaches Service {qualified_name(unrouted[route])}",
             summary=f"{route[0]} {qualified_name(route)} is removed",
-            cause=route,
         )

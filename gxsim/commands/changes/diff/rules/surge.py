@@ -8,7 +8,13 @@ from gxsim.analysis.placement.unschedulable import explain_node_autoscaling
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.commands.changes.diff.rules.workload import WorkloadChange
 from gxsim.commands.changes.review.base.change import ReviewedChange
-from gxsim.commands.changes.review.base.next_pod import FEW_NODES, SurgeCheck, describe_stuck_rollout, rollout_bounds
+from gxsim.commands.changes.review.base.next_pod import (
+    FEW_NODES,
+    SurgeCheck,
+    describe_stuck_rollout,
+    needs_surge,
+    rollout_bounds,
+)
 from gxsim.commands.changes.review.findings import CLUSTER, ERROR, WARNING, Finding, Key, qualified_name
 from gxsim.util.units import listed
 
@@ -18,16 +24,15 @@ STALL_EXPLANATION = "With maxUnavailable 0, no old pod stops until a new one is 
 
 def surge_findings(change: ReviewedChange) -> Iterator[Finding]:
     """Report the Deployments whose next rollout stalls for lack of capacity, and did not before the change."""
-    if change.is_restart:
-        return
     old, new, restarted = SurgeCheck(change.old), SurgeCheck(change.new), SurgeCheck(change.restarted)
     unready = {row.workload.key for row in change.rollout.unready}  # reported by the rollout rule
-    candidates = (key for key in change.new.workloads if new.needs_surge(key) and _may_be_stuck(change, old, new, key))
+    surging = (key for key in change.new.workloads if needs_surge(change.new, key))
+    candidates = (key for key in surging if _may_be_stuck(change, old, new, key))
     stuck = [key for key in candidates if key not in unready and new.is_stuck(key)]
     stuck = [key for key in stuck if not (old.is_stuck(key) or restarted.is_stuck(key))]
     crowded = [key for key in stuck if not (change.changes_nodes or _is_edited(change, key))]
     shared = set(crowded if crowded[MAX_NAMED:] else ())
-    yield from (_finding(change, key, new.propose_fix(key)) for key in stuck if key not in shared)
+    yield from (_stall_finding(change, key, new.propose_fix(key)) for key in stuck if key not in shared)
     if shared:
         summary = f"the next rollouts of {listed([*map(qualified_name, crowded)], MAX_NAMED)} stall"
         yield Finding(
@@ -66,7 +71,7 @@ def _may_be_stuck(change: ReviewedChange, old: SurgeCheck, new: SurgeCheck, key:
     return nodes <= FEW_NODES or change.changes_nodes
 
 
-def _finding(change: ReviewedChange, key: Key, fix: Proposal) -> Finding:
+def _stall_finding(change: ReviewedChange, key: Key, fix: Proposal) -> Finding:
     """Build the finding on one stalled Deployment.
 
     It is an error if the workload or the nodes are edited, unless the workload is new or an autoscaler may add a node.
@@ -76,7 +81,7 @@ def _finding(change: ReviewedChange, key: Key, fix: Proposal) -> Finding:
     is_error = (is_edited or change.changes_nodes) and not pair.is_new and not has_node_autoscaler
     text, detail = describe_stuck_rollout(has_node_autoscaler=has_node_autoscaler)
     finding = pair.finding(
-        "strategy", ERROR if is_error else WARNING, ("goes on", "stuck"), text, detail=detail, path=(), fix=fix
+        "strategy", ERROR if is_error else WARNING, ("goes on", "stuck"), text, detail=detail, fix=fix
     )
     finding = replace(finding, depends_on_placement=True, explanation=STALL_EXPLANATION)
     return finding if is_edited else replace(finding, cause=None, workloads=())

@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 from dataclasses import replace
 from math import inf
+from typing import Any
 
 from gxsim.analysis.remediation.causes import RolloutDowntime
 from gxsim.analysis.remediation.proposal import Proposal
@@ -46,31 +47,13 @@ class WorkloadChange:
         return (*pod_spec_path(self.key[0]), *path)
 
     def finding(
-        self,
-        rule: str,
-        severity: str,
-        states: tuple[str, str],
-        text: str,
-        *,
-        detail: str = "",
-        path: FieldPath,
-        cause: Key | None = None,
-        fix: Proposal | str = "",
+        self, rule: str, severity: str, states: tuple[str, str], text: str, *, detail: str = "", **fields: Any
     ) -> Finding:
         """Build a finding with the *states* before and after. Its summary has *text* without the *detail*."""
-        return Finding(
-            object=self.name,
-            rule=rule,
-            severity=severity,
-            before=states[0],
-            after=states[1],
-            message=f"{text} ({detail})" if detail else text,
-            summary=f"{self.name}: {text}",
-            cause=cause or self.key,
-            path=path,
-            workloads=(self.key,),
-            fix=fix,
-        )
+        cause = fields.pop("cause", None) or self.key
+        message = f"{text} ({detail})" if detail else text
+        defaults = {"before": states[0], "after": states[1], "summary": f"{self.name}: {text}"}
+        return Finding.on_workload(self.key, rule, severity, message, cause=cause, **defaults | fields)
 
 
 def existing_workloads(change: ReviewedChange) -> Iterator[WorkloadChange]:
@@ -87,6 +70,11 @@ def new_workloads(change: ReviewedChange) -> Iterator[WorkloadChange]:
         for key in change.affected_workloads
         if change.old_key(key) not in change.old.workloads
     )
+
+
+def edited_workloads(change: ReviewedChange) -> Iterator[WorkloadChange]:
+    """Yield the workloads of the new side whose own manifest is edited."""
+    return (WorkloadChange(change, key) for key in change.edits if key in change.new.workloads)
 
 
 def new_jobs(change: ReviewedChange) -> Iterator[WorkloadChange]:
@@ -143,7 +131,7 @@ def _replica_findings(pair: WorkloadChange) -> Iterator[Finding]:
         how = "is removed" if pair.change.edits.removes(cause) else "no longer scales it"
         text = f"{states[0]} → {new} maximum replicas"
         detail = f"HPA {cause[2]} {how}"
-        yield pair.finding("replicas", WARNING, states, text, detail=detail, path=(), cause=cause)
+        yield pair.finding("replicas", WARNING, states, text, detail=detail, cause=cause)
 
 
 def _strategy_findings(pair: WorkloadChange) -> Iterator[Finding]:
@@ -200,7 +188,7 @@ def _priority_findings(pair: WorkloadChange) -> Iterator[Finding]:
         # Source: admitPod in plugin/pkg/admission/priority/admission.go.
         text = "new pods are rejected"
         detail = f"PriorityClass {class_key[2]} is removed"
-        yield pair.finding("priority", ERROR, (class_key[2], "none"), text, detail=detail, path=(), cause=class_key)
+        yield pair.finding("priority", ERROR, (class_key[2], "none"), text, detail=detail, cause=class_key)
     elif new.priority < old.priority and not (_changes_priority_class(pair) and _has_unknown_priority(pair)):
         classes = [("PriorityClass", "", template.priority_class_name) for template in (new, old)]
         is_workload_edit = pair.key in pair.change.edits and classes[0] != classes[1]
@@ -235,16 +223,8 @@ def _probe_findings(pair: WorkloadChange) -> Iterator[Finding]:
         find_broken_liveness_probes(template.manifest.get("spec") or {}) for template in pair.templates
     )
     for why in (why for why in ineffective_after if why not in ineffective_before):
-        text = "the livenessProbe no longer has any effect"
-        detail = why
-        yield pair.finding(
-            "probe",
-            ERROR,
-            ("livenessProbe", "without effect"),
-            text,
-            detail=detail,
-            path=pair.pod_field_path("containers"),
-        )
+        text, path = "the livenessProbe no longer has any effect", pair.pod_field_path("containers")
+        yield pair.finding("probe", ERROR, ("livenessProbe", "without effect"), text, detail=why, path=path)
     for place, before, container in containers:
         for field, name in PROBES.items():
             old, new = getattr(before, field), getattr(container, field)

@@ -1,7 +1,7 @@
 """Apply a suite to a change: its recovery targets, rollout targets, other expectations and exceptions."""
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, replace
 
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.impact import is_route
@@ -26,7 +26,6 @@ from gxsim.commands.changes.review.findings import (
 from gxsim.commands.changes.review.source.sides import ChangeInputs
 from gxsim.commands.changes.review.suite.acceptance import Acceptance
 from gxsim.commands.changes.review.suite.expectation_rules import (
-    EXPECTED,
     NO_OBJECT,
     ExpectedRow,
     compare_expectations,
@@ -36,19 +35,18 @@ from gxsim.commands.changes.review.suite.expectation_rules import (
 from gxsim.loader.case import Case
 from gxsim.loader.objects.ingresses import ROUTE_KINDS
 from gxsim.model.base.notes import Note
-from gxsim.model.base.table import Table
 from gxsim.model.spec.suite import Disruption
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SuiteReview:
-    """All ``findings`` on a change once the suite is applied, and the table ``expected``.
+    """All ``findings`` on a change once the suite is applied, and the ``rows`` of the table ``expected``.
 
     ``allowed_downtime`` names the objects that the rollout takes down within their target.
     """
 
     findings: list[Finding]
-    expected: Table[ExpectedRow] = field(default_factory=lambda: EXPECTED.build(()))
+    rows: tuple[ExpectedRow, ...] = ()
     notes: tuple[Note, ...] = ()
     allowed_downtime: frozenset[str] = frozenset()
 
@@ -79,7 +77,7 @@ def review_suite(
         findings, allowed = list(rollout.excuse(findings)), rollout.allowed
         judged += rollout.findings(findings)
         rows += rollout.expected_rows() if change.edits else ()
-        acceptance.mark_used(rollout.judge.exceptions.used)
+        acceptance.exceptions.used.update(rollout.judge.exceptions.used)
     if (suite.has_targets or old_suite.has_targets) and not (is_equal and _has_same_rules(old_suite, suite)):
         old, new = _prepare_sides(as_loaded, old_suite, suite)
         has_error = any(item.severity == ERROR for item in (*map(acceptance.apply, findings), *judged))
@@ -91,7 +89,7 @@ def review_suite(
             reported = {(finding.object, finding.rule) for finding in findings}
             findings += (item for item in comparison.luck_findings() if (item.object, item.rule) not in reported)
         rows += comparison.expected_rows()
-        acceptance.mark_used(comparison.used_exceptions)
+        acceptance.exceptions.used.update(comparison.used_exceptions)
     for target in acceptance.judge.unmatched_targets():
         rows.append(ExpectedRow(target.text, NO_OBJECT, "", "nothing matches any more"))
         if target.relaxes:
@@ -101,7 +99,7 @@ def review_suite(
     findings = list(_excuse_single_replicas(findings, acceptance))
     return SuiteReview(
         findings=list(with_target_fixes(fold_into_missed_targets(findings))),
-        expected=EXPECTED.build(dict.fromkeys(rows)),
+        rows=tuple(dict.fromkeys(rows)),
         notes=(*(notes_on_cases(suite) if rows else ()), *suite.notes, *notes),
         allowed_downtime=allowed,
     )

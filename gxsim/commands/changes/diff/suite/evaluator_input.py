@@ -11,7 +11,6 @@ from typing import Any
 
 from gxsim.commands.changes.review.base.change import ClusterView, ReviewedChange
 from gxsim.commands.changes.review.base.derived_input import read_cluster, read_settings, runs_known_software
-from gxsim.commands.changes.review.base.edits import at_path
 from gxsim.commands.changes.review.findings import Key
 from gxsim.kube.apiserver.apply import apply_manifest
 from gxsim.kube.apiserver.defaulting import default_fields
@@ -21,6 +20,7 @@ from gxsim.loader.objects.objects import pod_spec_path
 from gxsim.model.catalogue.lookup import find_container_software
 from gxsim.model.k8s.node import zone_of
 from gxsim.model.k8s.pod import Container
+from gxsim.util.nested_fields import field_at
 
 
 def has_same_evaluator_input(change: ReviewedChange, *, with_zones: bool) -> bool:
@@ -60,7 +60,7 @@ def _as_stored(old: Document, new: Document) -> tuple[Any, Any]:
 def _read_manifest(side: ClusterView, key: Key, manifest: Any) -> Any:
     """Return a copy of the *manifest* of the workload *key* without the values that ``read_cluster`` stands for."""
     manifest = deepcopy(manifest)
-    spec = at_path(manifest, pod_spec_path(key[0])) or {}
+    spec = field_at(manifest, *pod_spec_path(key[0])) or {}
     is_unknown_pod = not runs_known_software(side, key)
     for fields in (*(spec.get("containers") or ()), *(spec.get("initContainers") or ())):
         container = Container(name="", image=str(fields.get("image")))

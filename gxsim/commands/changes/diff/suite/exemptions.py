@@ -30,19 +30,10 @@ def exemption_findings(change: ReviewedChange, old_suite: Suite, suite: Suite) -
         yield from _escape_findings(create_judge(old_suite, change.old), create_judge(suite, change.new))
 
 
-def _finding(ref: ObjectRef, before: str, after: str, text: str) -> Finding:
+def _exemption_finding(ref: ObjectRef, before: str, after: str, text: str) -> Finding:
+    message, summary = f"the suite is loosened: it {text}", f"the change loosens the suite: {ref} {text}"
     key = ref.kind, ref.namespace, ref.name
-    return Finding(
-        object=str(ref),
-        rule=LOOSER_SUITE,
-        severity=WARNING,
-        before=before,
-        after=after,
-        message=f"the suite is loosened: it {text}",
-        summary=f"the change loosens the suite: {ref} {text}",
-        cause=key,
-        workloads=(key,),
-    )
+    return Finding.on_workload(key, LOOSER_SUITE, WARNING, message, before=before, after=after, summary=summary)
 
 
 def _background_findings(change: ReviewedChange) -> Iterator[Finding]:
@@ -59,7 +50,7 @@ def _background_findings(change: ReviewedChange) -> Iterator[Finding]:
         if new.configured_class(vertex) is ImpactClass.BACKGROUND and not was_background:
             exempt.append(vertex)
     for vertex in dict.fromkeys(exempt):
-        yield _finding(ObjectRef(*vertex), "", "background", "is now background, which * does not cover")
+        yield _exemption_finding(ObjectRef(*vertex), "", "background", "is now background, which * does not cover")
 
 
 def _becomes_background(change: ReviewedChange, vertex: Vertex) -> bool:
@@ -85,7 +76,7 @@ def _planned_findings(change: ReviewedChange) -> Iterator[Finding]:
     for service in new.services if new else ():
         if old is None or service not in old.services:
             ref = ObjectRef(*service_vertex(service))
-            yield _finding(ref, "", "planned", "is now planned, so it never counts as down")
+            yield _exemption_finding(ref, "", "planned", "is now planned, so it never counts as down")
 
 
 def _escape_findings(old: Judge, new: Judge) -> Iterator[Finding]:
@@ -105,9 +96,8 @@ def _escape_findings(old: Judge, new: Judge) -> Iterator[Finding]:
             subject = old.applications.of(ref), before
             if before and subject not in reported and (after.limit_s if after else math.inf) > before.limit_s:
                 reported.add(subject)
-                finding = _finding(
-                    ref, before.text, after.text if after else "", f"no longer falls under {before.text}"
-                )
+                text = f"no longer falls under {before.text}"
+                finding = _exemption_finding(ref, before.text, after.text if after else "", text)
                 yield replace(finding, workloads=tuple(new.applications.workloads(ref)))
 
 

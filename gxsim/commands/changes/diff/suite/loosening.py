@@ -8,6 +8,7 @@ import math
 from collections.abc import Callable, Collection, Iterator, Mapping
 from datetime import date
 from fnmatch import fnmatchcase
+from operator import gt, lt, ne
 from typing import Any, NamedTuple
 
 from gxsim.analysis.targets.applications import is_comparable
@@ -244,35 +245,23 @@ def _compare_exceptions(old: Suite, new: Suite) -> Iterator[Loosening]:
 # ---- settings and cases ---------------------------------------------------------------------------------------------
 
 
-def _is_raised(old: float, new: float) -> bool:
-    return new > old
-
-
-def _is_lowered(old: float, new: float) -> bool:
-    return new < old
-
-
-def _is_changed(old: object, new: object) -> bool:
-    return new != old
-
-
-# For each plain field, its name in a document and a test of whether the second value lets more pass.
+# For each plain field, its name in a document and a test of (old, new) for whether the new value lets more pass.
 Settings = Mapping[str, tuple[str, Callable[[Any, Any], bool]]]
 SUITE_SETTINGS: Settings = {
     "fail_on": ("failOn", lambda old, new: (old, new) == ("regressions", "outcomes")),
-    "speed_percent": ("speedPercent", _is_raised),
+    "speed_percent": ("speedPercent", lt),
 }
 CASE_SETTINGS: Settings = {
-    "clock": ("clock", _is_lowered),
-    "score": ("score", _is_lowered),
-    "losses": ("losses", _is_lowered),
-    "optional": ("optional", _is_raised),
-    "grow": ("grow", _is_lowered),
+    "clock": ("clock", gt),
+    "score": ("score", gt),
+    "losses": ("losses", gt),
+    "optional": ("optional", lt),
+    "grow": ("grow", gt),
     "remove_nodes": ("removeNodes", lambda old, new: not set(old) <= set(new)),
     "node_shapes": ("nodeShapes", lambda old, new: not set(new) <= set(old)),
     "files": ("files", lambda old, new: not set(old) <= set(new)),
-    "trace_nodes": ("traceNodes", _is_changed),
-    "trace_pods": ("tracePods", _is_changed),
+    "trace_nodes": ("traceNodes", ne),
+    "trace_pods": ("tracePods", ne),
 }
 
 

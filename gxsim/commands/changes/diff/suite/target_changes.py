@@ -9,7 +9,7 @@ from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import replace
 from functools import cached_property
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.gaps.gap_notes import NOTE_REASONS
@@ -237,11 +237,8 @@ class TargetComparison:
         longest_first = sorted(self._regressions.items(), key=lambda entry: _rank(entry[1]), reverse=True)
         for subject, now in longest_first:
             impact = _judgement(now).impact
-            if (
-                is_route(impact)
-                and impact.dependency
-                and subject._replace(object=impact.dependency) in self._regressions
-            ):
+            backend = impact.dependency if is_route(impact) else None
+            if backend and subject._replace(object=backend) in self._regressions:
                 continue  # the finding on its backend or proxy says it all
             yield replace(self._describe_regression(subject, now), miss=TargetMiss(tuple(self._list_misses(subject))))
 
@@ -273,22 +270,18 @@ class TargetComparison:
             finding = replace(finding, summary=f"the data of {name} is {now.text}", workloads=now.workloads)
         else:
             message = f"its exception is undecided: {now.text}"
-            finding = replace(_error(name, EXPECTATION, now.text, message, Verdict.UNKNOWN), workloads=now.workloads)
+            finding = _error(name, EXPECTATION, now.text, message, Verdict.UNKNOWN, workloads=now.workloads)
         return with_old_value(finding, was)
 
     def _describe_before(self, subject: TargetSubject) -> str:
         """Describe the worst outcome of *subject* before the change; empty if the object is new."""
         if not (observations := self._old.observations.get(subject)):
             old = self._old.survival
-            is_known = old is not None and subject.object in old.judge.applications.objects
-            if not is_known:
+            if old is None or subject.object not in old.judge.applications.objects:
                 return ""
             return "no lost data" if subject.is_data else NO_OUTAGE.text
         before = max(observations, key=lambda observation: observation.value)
-        judgement = _judgement(before)
-        if judgement.exception:
-            return f"accepted: {before.text}"
-        return before.text
+        return f"accepted: {before.text}" if _judgement(before).exception else before.text
 
     def _explain(self, failure: FailureKey | None) -> None:
         """Simulate *failure* in ``_view``, which records the causes of its outages."""
@@ -333,11 +326,10 @@ class TargetComparison:
         """Report why ``survive`` now fails although no target is missed."""
         survival = self._new.survival
         assert survival is not None
-        findings = []
-        for name, why in survival.already_down.items():
-            findings.append(
-                _error(name, "no-endpoint", "down", f"is down even without a failure: {why}", Verdict.OUTAGE)
-            )
+        findings = [
+            _error(name, "no-endpoint", "down", f"is down even without a failure: {why}", Verdict.OUTAGE)
+            for name, why in survival.already_down.items()
+        ]
         for subject, (now, *_) in self._new.observations.items():
             judgement, name = _judgement(now), str(subject.object)
             is_outage = judgement.impact.effect in OUTAGES and not judgement.impact.is_preexisting
@@ -348,22 +340,13 @@ class TargetComparison:
                 findings.append(replace(finding, miss=TargetMiss((judgement,))))
         if findings or not survival.is_unsafe:
             return findings
-        finding = _error(CLUSTER, "node-loss", "unsafe", "no longer passes gxsim survive", Verdict.AT_RISK)
-        return [replace(finding, fix="Run gxsim survive on the changed files")]
+        fix = "Run gxsim survive on the changed files"
+        return [_error(CLUSTER, "node-loss", "unsafe", "no longer passes gxsim survive", Verdict.AT_RISK, fix=fix)]
 
 
-def _error(name: str, rule: str, after: str, message: str, effect: Verdict) -> Finding:
-    return Finding(
-        object=name,
-        rule=rule,
-        severity=ERROR,
-        before="",
-        after=after,
-        message=message,
-        summary=f"{name} {message}",
-        effect=effect,
-        miss=TargetMiss(),
-    )
+def _error(name: str, rule: str, after: str, message: str, effect: Verdict, **fields: Any) -> Finding:
+    fields = {"summary": f"{name} {message}", "miss": TargetMiss()} | fields
+    return Finding(object=name, rule=rule, severity=ERROR, after=after, message=message, effect=effect, **fields)
 
 
 def _luck_finding(luck: Luck) -> Finding:
@@ -375,7 +358,7 @@ def _luck_finding(luck: Luck) -> Finding:
         fix = f"Set the minimum of HPA {luck.hpa.key} to {MIN_REDUNDANT}"
     key = luck.workload.kind, luck.workload.namespace, luck.workload.name
     message = f"meets its {luck.failure} target only by luck: {risk}"
-    return Finding.on(key, rule, WARNING, message, after="luck", summary=f"{name} {message}", fix=fix, workloads=(key,))
+    return Finding.on_workload(key, rule, WARNING, message, after="luck", summary=f"{name} {message}", fix=fix)
 
 
 def _as_outage(subject: TargetSubject, observation: Observation) -> Impact:

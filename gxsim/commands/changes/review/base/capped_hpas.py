@@ -28,7 +28,7 @@ def find_load_caps(side: ClusterView) -> dict[Key, ReplicaCap]:
 def load_cap_finding(side: ClusterView, cap: ReplicaCap) -> Finding:
     """Warn that the load asks for more replicas than an HPA allows."""
     hpa = cap.hpa
-    return Finding.on(
+    return Finding.on_workload(
         hpa.target,
         HPA_AT_MAX,
         WARNING,
@@ -36,7 +36,6 @@ def load_cap_finding(side: ClusterView, cap: ReplicaCap) -> Finding:
         fix=describe_cap_fix(side, cap),
         cause=(HPA_KIND, hpa.target[1], hpa.name),
         path=("spec", "maxReplicas"),
-        workloads=(hpa.target,),
         weight=cap.wanted,
     )
 

@@ -32,7 +32,7 @@ from gxsim.analysis.runs.parallel import Nodes
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.analysis.targets.applications import Applications
 from gxsim.analysis.targets.importance import Importance
-from gxsim.commands.changes.review.base.edits import ObjectEdit, ObjectEdits, at_path
+from gxsim.commands.changes.review.base.edits import ObjectEdit, ObjectEdits
 from gxsim.commands.changes.review.base.failure_causes import measure_causes
 from gxsim.commands.changes.review.base.selectable_pods import SelectablePods
 from gxsim.commands.changes.review.base.shortfalls import FailureShortfall, find_shortage
@@ -54,6 +54,7 @@ from gxsim.simulation.dependencies.graph import Vertex
 from gxsim.simulation.dependencies.workloads import BATCH_KINDS
 from gxsim.simulation.faults.operations import RESTARTED_AT
 from gxsim.simulation.reasons import brief_text
+from gxsim.util.nested_fields import field_at
 
 # Template fields that do not affect scheduling or runtime behaviour. Labels matter only if something selects them.
 INERT_FIELDS = (
@@ -272,10 +273,6 @@ class ReviewedChange:
         """The new store of each old workload that ``gxsim/replaces`` names. The old one may still run."""
         return _pair_stores(self.old, self.new)
 
-    def list_old_stores(self, workloads: Collection[Key]) -> list[Key]:
-        """Return the old workloads whose place one of the new side's *workloads* takes."""
-        return [old for old, new in self.new_stores.items() if new in workloads]
-
     @property
     def is_restart(self) -> bool:
         """Whether the change only replaces pods with equivalent ones."""
@@ -444,12 +441,12 @@ def simulate_change(sides: ChangeInputs, applied: SimulatedChange | None = None)
 def _has_expired(key: Key, edits: ObjectEdits) -> bool:
     """Return True if *key* is a Job that its TTL has presumably deleted, because no snapshot shows it."""
     old = edits[key].old if key[0] == "Job" and key in edits else None
-    if old is None or at_path(old.value, ("spec", "ttlSecondsAfterFinished")) is None:
+    if old is None or field_at(old.value, "spec", "ttlSecondsAfterFinished") is None:
         return False
     live = (
         identity_of(document) for document in edits.sides.old.objects if document.kind == "Job" and document.is_live
     )
-    return not at_path(old.value, ("spec", "suspend")) and all(identity and identity[1:] != key for identity in live)
+    return not field_at(old.value, "spec", "suspend") and all(identity and identity[1:] != key for identity in live)
 
 
 def _pair_stores(old: ClusterView, new: ClusterView) -> dict[Key, Key]:

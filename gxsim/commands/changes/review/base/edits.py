@@ -79,7 +79,7 @@ class ObjectEdits(dict[Key, ObjectEdit]):
             return replace(finding, cause=None)
         old, new = self[cause]
         if old and new:
-            path = (*path, *differing_path(at_path(old.value, path), at_path(new.value, path)))
+            path = (*path, *differing_path(field_at(old.value, *path), field_at(new.value, *path)))
         document = new or old
         assert document is not None
         location = self.sides.locate(document, path if new and (old or is_stand_in(new)) else ())
@@ -96,11 +96,6 @@ def _index_objects(documents: Sequence[Document]) -> dict[Key, Document]:
     return by_key
 
 
-def at_path(value: Any, path: FieldPath) -> Any:
-    """Return the nested field of *value* at *path*, or None if it is absent."""
-    return field_at(value, *path)
-
-
 def differing_path(old: Any, new: Any) -> FieldPath:
     """Return the path of the first field that differs, preferring one outside MINOR_FIELDS; empty if none."""
     steps: list[Any] = []
@@ -108,5 +103,5 @@ def differing_path(old: Any, new: Any) -> FieldPath:
         steps = [name for name in {**new, **old} if old.get(name) != new.get(name)]
     elif isinstance(old, list) and isinstance(new, list):
         steps = [index for index, (before, after) in enumerate(zip(old, new, strict=False)) if before != after]
-    paths = [(step, *differing_path(at_path(old, (step,)), at_path(new, (step,)))) for step in steps]
+    paths = [(step, *differing_path(field_at(old, step), field_at(new, step))) for step in steps]
     return min(paths, key=lambda path: any(step in MINOR_FIELDS for step in path), default=())

@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property
 from pathlib import Path
-from typing import cast
+from typing import Any, cast
 
 from gxsim.analysis.outage.damage import Damage
 from gxsim.analysis.outage.failure_sweep import FailureSweep
@@ -28,7 +28,6 @@ from gxsim.analysis.state.service_status import ServiceStatus, find_service_stat
 from gxsim.analysis.targets.judge import Judge
 from gxsim.analysis.targets.suite import Suite
 from gxsim.commands.changes.review.base.change import ClusterView
-from gxsim.commands.changes.review.base.edits import at_path
 from gxsim.commands.changes.review.file_line import NOWHERE, FileLine
 from gxsim.commands.changes.review.findings import Finding, Key
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
@@ -50,6 +49,7 @@ from gxsim.simulation.dependencies.outages import Outage, find_outages
 from gxsim.simulation.dependencies.single_points import SinglePoints
 from gxsim.simulation.dependencies.workloads import BATCH_KINDS
 from gxsim.simulation.raft.control_plane_roles import control_plane_roles
+from gxsim.util.nested_fields import field_at
 lazy from gxsim.commands.failures.survive.damage_search import DamageSearch
 
 # kubernetes.io/docs/concepts/configuration/secret, "ServiceAccount token Secrets"
@@ -297,7 +297,7 @@ class Inspection:
         """
         subject, binding = grant.subject, grant.binding
         document = self.documents.get(binding.full_key)
-        labels = (at_path(document.value, ("metadata", "labels")) if document else None) or {}
+        labels = self.read_field(binding.full_key, "metadata", "labels") or {}
         if is_shipped(grant) or (
             subject.namespace == SYSTEM_NAMESPACE and any(label in labels for label in SYSTEM_LABELS)
         ):
@@ -313,6 +313,10 @@ class Inspection:
             name in binding.name for name in (subject.name, *(group.workload[2] for group in users))
         )
         return subject.namespace != SYSTEM_NAMESPACE or (is_named_after_user and not makes_account_admin(grant))
+
+    def read_field(self, key: Key, *path: str | int) -> Any:
+        """Return the field at *path* of the object *key*, or None if the input lacks either."""
+        return field_at(self.documents[key].value, *path) if key in self.documents else None
 
     def with_location(self, finding: Finding, places: Iterable[ObjectField]) -> Finding:
         """Return *finding* with the file and line of the first of *places* that is in the input."""
@@ -352,10 +356,10 @@ class Inspection:
         """Yield ((namespace, name), ServiceAccount) for token Secrets in the input or listed by a ServiceAccount."""
         for (kind, namespace, name), document in self.documents.items():
             if kind == "Secret" and document.value.get("type") == TOKEN_TYPE:
-                if account := at_path(document.value, ("metadata", "annotations", TOKEN_ACCOUNT_ANNOTATION)):
+                if account := field_at(document.value, "metadata", "annotations", TOKEN_ACCOUNT_ANNOTATION):
                     yield (namespace, name), RbacSubject(ACCOUNT, str(account), namespace)
             elif kind == ACCOUNT and isinstance(secrets := document.value.get("secrets"), list):
-                names = (str(at_path(secret, ("name",))) for secret in secrets)
+                names = (str(field_at(secret, "name")) for secret in secrets)
                 token_names = (secret for secret in names if secret.startswith(f"{name}-token"))
                 yield from (((namespace, secret), RbacSubject(ACCOUNT, name, namespace)) for secret in token_names)
 

@@ -35,7 +35,7 @@ def memory_hpa_findings(side: ClusterView) -> dict[Key, Finding]:
         else:
             why = f"pods use {human_bytes(value / 1000)}; the target is {human_bytes(metric.target / 1000)}"
             setting = "target"
-        findings[hpa.target] = Finding.on(
+        findings[hpa.target] = Finding.on_workload(
             hpa.target,
             HPA_AT_MAX,
             WARNING,
@@ -44,7 +44,6 @@ def memory_hpa_findings(side: ClusterView) -> dict[Key, Finding]:
             fix=f"Remove the memory metric from the HPA of {name}, or raise the memory {setting}",
             cause=(HPA_KIND, hpa.target[1], hpa.name),
             path=("spec", "metrics"),
-            workloads=(hpa.target,),
             weight=hpa.max_replicas,
         )
     return findings
@@ -69,7 +68,7 @@ def slow_start_finding(key: Key, template: PodTemplate, observed: ObservedStartu
     allowed, needed = human_duration(deadline.latest_s), human_duration(round(2 * ready_s))
     action = "Let the startupProbe of {} allow" if deadline.probe == STARTUP else "Give {} a startupProbe that allows"
     index = [container.name for container in template.containers].index(deadline.container)
-    return Finding.on(
+    return Finding.on_workload(
         key,
         PROBE,
         ERROR if is_fatal else WARNING,
@@ -77,6 +76,5 @@ def slow_start_finding(key: Key, template: PodTemplate, observed: ObservedStartu
         why=f"they took {human_duration(round(ready_s))} to become Ready",
         fix=f"{action.format(qualified_name(key))} {needed}",
         path=(*pod_spec_path(key[0]), "containers", index, deadline.probe),
-        workloads=(key,),
         effect=Verdict.DEGRADED,
     )

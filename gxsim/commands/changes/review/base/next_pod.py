@@ -201,6 +201,14 @@ def _node_rules(template: PodTemplate) -> Hashable:
     return template.node_name, *template.node_selector.items(), template.node_affinity, template.tolerations
 
 
+def needs_surge(side: ClusterView, key: Key) -> bool:
+    """Return True if the rollout of *key* must surge, because it may take no pod down first."""
+    if key[0] != "Deployment" or not side.pods.get(key):
+        return False
+    surge, unavailable = rollout_bounds(side, key)
+    return surge > 0 and not unavailable
+
+
 class SurgeCheck:
     """Predicts whether the first surge pod of a Deployment's next rollout can be scheduled."""
 
@@ -212,13 +220,6 @@ class SurgeCheck:
     def _framework(self) -> Framework:
         return Framework(trial_state(self.side.state), self.side.placed.framework.profile)
 
-    def needs_surge(self, key: Key) -> bool:
-        """Return True if the rollout of *key* must surge, because it may take no pod down first."""
-        if key[0] != "Deployment" or not self.side.pods.get(key):
-            return False
-        surge, unavailable = rollout_bounds(self.side, key)
-        return surge > 0 and not unavailable
-
     def count_nodes_with_capacity(self, key: Key) -> int:
         """Count the nodes that fit one more pod of *key*, considering only requests, node selection and taints."""
         return int(np.count_nonzero(self._free_slots.count(self.side.workloads[key].template)[0]))
@@ -229,7 +230,7 @@ class SurgeCheck:
 
     def is_stuck(self, key: Key) -> bool:
         """Return True if the rollout needs a surge pod and that pod stays Pending even with preemption."""
-        return self.needs_surge(key) and self.lacks_surge_node(key)
+        return needs_surge(self.side, key) and self.lacks_surge_node(key)
 
     def lacks_surge_node(self, key: Key) -> bool:
         """Return True if one more pod of *key* would stay Pending even with preemption."""
@@ -269,10 +270,7 @@ def stalls_on_volume(side: ClusterView, key: Key) -> bool:
 
     The answer does not depend on the node that the simulated scheduler happens to choose.
     """
-    if key[0] != "Deployment" or not side.pods.get(key):
-        return False
-    surge, unavailable = rollout_bounds(side, key)
-    return surge > 0 and not unavailable and can_miss_volume(side, key)
+    return needs_surge(side, key) and can_miss_volume(side, key)
 
 
 def can_miss_volume(side: ClusterView, key: Key) -> bool:

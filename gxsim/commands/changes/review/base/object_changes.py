@@ -6,13 +6,14 @@ from typing import Any
 
 from msgspec import Struct
 
-from gxsim.commands.changes.review.base.edits import ObjectEdits, at_path
+from gxsim.commands.changes.review.base.edits import ObjectEdits
 from gxsim.commands.changes.review.file_line import NOWHERE, FileLine
 from gxsim.commands.changes.review.findings import FieldPath, Key
 from gxsim.loader.custom_resources.argo_rollouts import ROLLOUT, ROLLOUT_STRATEGY, rollout_strategy
 from gxsim.loader.files.documents import Document
 from gxsim.loader.objects.objects import pod_spec_path
 from gxsim.loader.usage.metrics import is_metrics
+from gxsim.util.nested_fields import field_at
 
 MAX_LOCATED = 100  # finding a line can mean parsing the file again
 # Reports end up in pull requests, so values are kept only where credentials do not belong.
@@ -57,7 +58,7 @@ def list_object_changes(edits: ObjectEdits) -> list[ObjectChange]:
     changes: list[ObjectChange] = []
     for key, (old, new) in edits.items():
         document = new or old
-        if document is None or is_metrics(document) or at_path(document.value, ("metadata", "ownerReferences")):
+        if document is None or is_metrics(document) or field_at(document.value, "metadata", "ownerReferences"):
             continue
         fields = tuple(sorted(_changed_fields(key[0], old, new), key=_is_metadata)) if old and new else ()
         if old and new and not fields:
@@ -111,7 +112,7 @@ def _differences(old: Any, new: Any, path: FieldPath, *, compares_status: bool) 
     if path in IGNORED_PATHS:
         if not compares_status:
             return
-        old, new = ({"allocatable": at_path(status, ("allocatable",))} for status in (old, new))
+        old, new = ({"allocatable": field_at(status, "allocatable")} for status in (old, new))
     steps: list[Any]
     if isinstance(old, dict) and isinstance(new, dict):
         steps = list(new | old)
@@ -124,12 +125,12 @@ def _differences(old: Any, new: Any, path: FieldPath, *, compares_status: bool) 
         yield path, old, new
         return
     for step in steps:
-        values = at_path(old, (step,)), at_path(new, (step,))
+        values = field_at(old, step), field_at(new, step)
         yield from _differences(*values, (*path, step), compares_status=compares_status)
 
 
 def _has_unique_names(items: list[Any]) -> bool:
-    names = [at_path(item, ("name",)) for item in items]
+    names = [field_at(item, "name") for item in items]
     return all(isinstance(name, str) for name in names) and len(set(names)) == len(names)
 
 

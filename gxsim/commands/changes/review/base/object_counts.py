@@ -5,7 +5,6 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.commands.changes.review.base.edits import at_path
 from gxsim.commands.changes.review.base.inspection import Inspection
 from gxsim.kube.controllers.admission.admission import Admission
 from gxsim.kube.controllers.admission.count_quotas import check_count_quota, counts_as, quotas_limiting
@@ -61,7 +60,8 @@ class ObjectCounts:
         """
         if not (quotas := quotas_limiting(self.quotas.get(namespace, {}).values(), resource)):
             return None
-        used = (self._field(("ResourceQuota", namespace, quota.name), "status", "used", resource) for quota in quotas)
+        keys = (("ResourceQuota", namespace, quota.name) for quota in quotas)
+        used = (self.inspection.read_field(key, "status", "used", resource) for key in keys)
         shown = [int(text) for text in map(str, used) if text.isdecimal() and resource != PODS]
         present = max([self._total[namespace, resource], *shown]) - self._transient[namespace, resource]
         more = max(0, min(int(quota.hard[resource].value) for quota in quotas) - present)
@@ -74,14 +74,10 @@ class ObjectCounts:
         if cron := owner.workload.cron:
             kept = cron.successful_history if owner.workload.ttl_s is None else 0
         else:
-            limit = self._field(owner.full_key, "spec", "revisionHistoryLimit")
+            limit = self.inspection.read_field(owner.full_key, "spec", "revisionHistoryLimit")
             default = self.inspection.case.model.control_plane.revision_history_limit
             kept = 1 + (limit if isinstance(limit, int) else default)
         return max(0, kept - self._retained[row])
-
-    def _field(self, key: tuple[str, str, str], *path: str) -> object:
-        document = self.inspection.documents.get(key)
-        return at_path(document.value, path) if document else None
 
 
 def _is_transient_job(owner: Owner) -> bool:

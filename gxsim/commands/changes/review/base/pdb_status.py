@@ -180,7 +180,4 @@ def _expected_pods(side: ClusterView, pdb: PodDisruptionBudget) -> tuple[int, st
 
 def _daemon_sets(state: ClusterState, keys: set[Key]) -> list[int]:
     """Return the row indices of the DaemonSets among *keys*. They have pods as soon as there is a node."""
-    daemon_set_keys = {key for key in keys if key[0] == "DaemonSet"}
-    return (
-        [row for row, owner in enumerate(state.owners) if owner.full_key in daemon_set_keys] if daemon_set_keys else []
-    )
+    return [row for row, owner in enumerate(state.owners) if owner.kind == "DaemonSet" and owner.full_key in keys]

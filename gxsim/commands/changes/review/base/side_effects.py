@@ -70,7 +70,7 @@ def side_effect_finding(side: ClusterView, damage: Damage, impact: Impact) -> Fi
         fix = "Check that the software which starts this pod also retries it"
     elif impact.effect is Effect.POD_DELETED:
         fix = f"Run {impact.name} as a Job, which retries a lost pod"
-    return Finding.on(
+    return Finding.on_workload(
         impact.vertex,
         rule,
         WARNING,
@@ -82,7 +82,6 @@ def side_effect_finding(side: ClusterView, damage: Damage, impact: Impact) -> Fi
         fix=fix,
         assumption=assumption,
         failed_node=failure.name if failure.kind == FailureKind.NODE and not is_assumed else "",
-        workloads=(impact.vertex,),
         impacts=(impact,),
         failure=disruption_of(failure.kind),
     )

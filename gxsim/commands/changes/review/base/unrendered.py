@@ -55,7 +55,6 @@ def unrendered_findings(entries: Iterable[Unrendered]) -> Iterator[Finding]:
             object=name,
             rule=UNRENDERED,
             severity=ERROR,
-            before="",
             after="not rendered",
             message=message,
             why="; ".join(dict.fromkeys(entry.problem for entry in (first, *others))),

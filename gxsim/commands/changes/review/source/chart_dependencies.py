@@ -64,14 +64,10 @@ def _adapt_old_chart(tree: BaseTree, old: Path, new: Path, ignored: Sequence[Pat
                 subject, "removal not checked: the archive is still there; run helm dependency build"
             )
         elif is_shared and current and dependency not in local and current not in local_dependencies(new):
-            kept.append(
-                entry | {"version": current.version}
-            )  # Helm ignores the alias and condition if the version differs
-            change = next(
-                f"{a or 'none'} to {b or 'none'}"
-                for a, b in zip(_origin(dependency), _origin(current), strict=True)
-                if a != b
-            )
+            # Helm ignores the alias and condition if the version differs.
+            kept.append(entry | {"version": current.version})
+            origins = zip(_origin(dependency), _origin(current), strict=True)
+            change = next(f"{a or 'none'} to {b or 'none'}" for a, b in origins if a != b)
             yield prominent_assumption(
                 subject, f"the change from {mask_urls(change)} is not checked: both sides use the current archive"
             )

@@ -119,11 +119,8 @@ def _find_drift(case: Case, manifests: dict[Key, Document], live: dict[Key, Docu
     """
     cluster, left_out = case.cluster, {note.source for note in case.notes if note.category == LEFT_OUT}
     rolled_out = {parse_key(note.subject): note.code for note in case.notes if _is_manifest_note(note)}
-    different, missing, kinds = (
-        list[Key](),
-        list[Key](),
-        {key[0] for key in live} - {"Job"},
-    )  # finished Jobs are deleted
+    different, missing = list[Key](), list[Key]()
+    kinds = {key[0] for key in live} - {"Job"}  # finished Jobs are deleted
     for key, document in sorted(manifests.items()):
         kind, namespace, _ = key
         if lookup_kind(convert_to_current_version(document.value)) is None:

@@ -37,9 +37,8 @@ def find_equal_documents(sides: Sides) -> EqualDocuments | None:
     assumed or skipped that could hide an edit, so that the full comparison reports it.
     """
     old, new = sides.paths
-    if not (old and new) or not all(
-        path.is_file() or path.is_dir() for path in (*old, *new)
-    ):  # a pipe is read only once
+    is_repeatable = all(path.is_file() or path.is_dir() for path in (*old, *new))  # a pipe is read only once
+    if not (old and new and is_repeatable):
         return None
     pairs = zip(old, new, strict=False)
     snapshots = {path for pair in pairs if _is_same_snapshot(*pair) for path in pair}

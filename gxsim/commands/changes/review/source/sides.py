@@ -10,7 +10,7 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
 from pathlib import Path
-from typing import NamedTuple, Protocol
+from typing import NamedTuple
 
 from gxsim.analysis.inputs.case import Input, Scheduler
 from gxsim.analysis.inputs.edit import WITH_SOURCE
@@ -143,33 +143,6 @@ class RenderedSides(NamedTuple):
     unused_values: Sequence[Path] = ()
 
 
-class Sides(Protocol):
-    """The two sides of a change before they are loaded."""
-
-    variables: Variables
-
-    @property
-    def paths(self) -> tuple[list[Path], list[Path]]:
-        """The old and the new inputs. A side that is already loaded has none."""
-
-    @property
-    def untracked(self) -> Sequence[Path]:
-        """The inputs that git does not track, and that are therefore used on both sides."""
-
-    @property
-    def rendered(self) -> RenderedSides:
-        """The charts and kustomizations among the inputs, rendered once. Raises ScenarioError."""
-
-    def load(self, load: SideLoader) -> ChangeInputs:
-        """Load both sides. Raises ScenarioError."""
-
-    def account(self, old: SideFiles, new: SideFiles, rendered: RenderedSides) -> BothUnrendered:
-        """Return what is unrendered on each side, with the changed files that it could read."""
-
-    def find_old_versions(self, files: Sequence[Path]) -> list[Path]:
-        """Return what the *files* of an option were before the change, without those that it adds."""
-
-
 @contextmanager
 def open_sides(
     old: Input,
@@ -236,19 +209,16 @@ def _paths_of(side: Input) -> list[str | Path]:
     return [] if isinstance(side, Case) else [*as_list(side)]
 
 
-def _read_files(case: Case) -> list[str]:
-    return [file for file, name in case.file_names.items() if name in case.digests]
-
-
 def _with_changed_files(
     sides: Sides, old: Case, new: Case, rendered: RenderedSides, output: CommandOutput | None
 ) -> tuple[Case, Case]:
     """Return both cases with the changed files that their unrendered releases could read."""
-    before, after = (
-        SideFiles(paths, [*_read_files(case), *_files(rendered.sources)], case.unrendered)
-        for paths, case in zip(sides.paths, (old, new), strict=True)
-    )
-    old_gaps, new_gaps = sides.account(before, after, rendered)
+
+    def list_files(paths: Sequence[Path], case: Case) -> SideFiles:
+        read = [file for file, name in case.file_names.items() if name in case.digests]
+        return SideFiles(paths, [*read, *_files(rendered.sources)], case.unrendered)
+
+    old_gaps, new_gaps = sides.account(list_files(sides.paths[0], old), list_files(sides.paths[1], new), rendered)
     old_notes, new_notes = (
         without_accounted_templates(case.notes, has_render_command=output is not None) for case in (old, new)
     )
@@ -258,7 +228,7 @@ def _with_changed_files(
 class NamedSides:
     """The *old* and *new* input as the user named them. Charts are rendered with *values*."""
 
-    untracked: Sequence[Path] = ()
+    untracked: Sequence[Path] = ()  # the inputs that git does not track, and that are therefore used on both sides
 
     def __init__(
         self,
@@ -279,10 +249,12 @@ class NamedSides:
 
     @property
     def paths(self) -> tuple[list[Path], list[Path]]:
+        """The old and the new inputs. A side that is already loaded has none."""
         return [*map(Path, self._old_paths)], [*map(Path, self._new_paths)]
 
     @cached_property
     def rendered(self) -> RenderedSides:
+        """The charts and kustomizations among the inputs, rendered once. Raises ScenarioError."""
         old, new, variables, releases = self._old_paths, self._new_paths, self.variables, self._releases
         old_values, new_values = _split_values(self._values, [Path(path) for path in (*old[-1:], *new[-1:])])
         check_tools(new, new_values)
@@ -295,10 +267,12 @@ class NamedSides:
         return RenderedSides(sources, tuple(_finalise_charts(sources, old, releases, variables)), unused)
 
     def account(self, old: SideFiles, new: SideFiles, rendered: RenderedSides) -> BothUnrendered:
+        """Return what is unrendered on each side, with the changed files that it could read."""
         unused = () if self._values else rendered.unused_values
         return account_for(compare_sides(old, new), old, new, unused_values=unused, output=self._output)
 
     def find_old_versions(self, files: Sequence[Path]) -> list[Path]:
+        """Return what the *files* of an option were before the change, without those that it adds."""
         if not (self._old_paths and self._new_paths):
             return list(files)
         old, new = (paths[-1].resolve() for paths in self.paths)
@@ -306,6 +280,7 @@ class NamedSides:
         return [inner.get(file, file) for file in files if file not in inner or inner[file].exists()]
 
     def load(self, load: SideLoader) -> ChangeInputs:
+        """Load both sides. Raises ScenarioError."""
         sources, chart_notes, unused = self.rendered
         before, after, notes, repaired = load_both_sides(
             self._old, self._new, sources, load, variables=self.variables, asked=self._releases.namespace
@@ -428,15 +403,10 @@ def _finalise_charts(
     check_releases(releases.given, sources)
     live = list[Document]()
     if any(rendering.chart for side in sources for rendering in side):
-        with (
-            suppress(ScenarioError),
-            override_folders(folder_override(sources.old)),
-        ):  # raised again when the side is loaded
-            live = [
-                document
-                for document in read_documents(old, variables=variables, notes=[], is_excluded=is_excluded)
-                if document.is_live and document.kind != "Node"
-            ]
+        # An error is raised again when the side is loaded.
+        with suppress(ScenarioError), override_folders(folder_override(sources.old)):
+            documents = read_documents(old, variables=variables, notes=[], is_excluded=is_excluded)
+            live = [document for document in documents if document.is_live and document.kind != "Node"]
     notes = resolve_releases(sources, live, releases.namespace)
     mask_random_values(*sources)
     return notes
@@ -453,7 +423,7 @@ def _named_by_commit(folder: Path, base: str) -> Iterator[None]:
 
 
 class GitSides:
-    """The inputs of *tree* at the merge base of *base* and HEAD, and as they are now."""
+    """The inputs of *tree* at the merge base of *base* and HEAD, and as they are now. Used like ``NamedSides``."""
 
     def __init__(
         self,
@@ -479,9 +449,8 @@ class GitSides:
         self._files = [file for files in self._to_render.values() for file in files]
         ignored = [file for entry in self._to_render.items() for file in share_ignored(tree, *entry)]
         self._notes = [*_notes_on_paths(tree, self._values), *resolve_dependencies(tree, self._files, ignored)]
-        self._notes += (
-            _notes_on_scheduler(tree, Path(scheduler)) if scheduler and isinstance(scheduler, str | Path) else ()
-        )
+        if scheduler and isinstance(scheduler, str | Path):
+            self._notes += _notes_on_scheduler(tree, Path(scheduler))
         self.paths, self.untracked = (tree.old, tree.new), (*tree.shared, *self._values.shared, *ignored)
 
     @cached_property
@@ -587,6 +556,9 @@ class GitSides:
             )
 
 
+type Sides = NamedSides | GitSides  # the two sides of a change before they are loaded
+
+
 def _notes_on_paths(tree: BaseTree, values: BaseTree) -> Iterator[Note]:
     """Note the inputs and *values* files that were moved, and the values files that are new."""
     for old, new in (tree.moved | values.moved).items():
@@ -600,14 +572,11 @@ def _notes_on_paths(tree: BaseTree, values: BaseTree) -> Iterator[Note]:
 def _notes_on_scheduler(tree: BaseTree, file: Path) -> Iterator[Note]:
     """Note that an edit of the scheduler configuration in *file* is unchecked, because both sides use the new one."""
     config_tree = with_inputs(tree, [file])
-    if (
-        file.is_file()
-        and not config_tree.shared
-        and [old.read_bytes() for old in config_tree.old] != [file.read_bytes()]
-    ):
-        yield prominent_assumption(
-            tree.relative_name(str(file)) or file.name, "changes are not checked; both sides use the current file"
-        )
+    if not file.is_file() or config_tree.shared:
+        return
+    if [old.read_bytes() for old in config_tree.old] != [file.read_bytes()]:
+        name = tree.relative_name(str(file)) or file.name
+        yield prominent_assumption(name, "changes are not checked; both sides use the current file")
 
 
 def _old_and_new_files(tree: BaseTree, values: BaseTree, to_render: Sequence[Path]) -> dict[Path, Path]:

@@ -12,6 +12,7 @@ from gxsim.commands.changes.review.findings import FieldPath
 from gxsim.loader.files.documents import Document, value_at
 from gxsim.loader.render.rendering import Rendering
 from gxsim.loader.render.subcharts import VALUES
+from gxsim.util.nested_fields import field_at
 
 _KEY = re.compile(r"""([ -]*)["']?([\w./-]+)["']?:(?:\s|$)""")
 _DELETE = re.compile(r"""\$patch["']?:\s*["']?delete""")
@@ -49,18 +50,15 @@ class RenderedSources(NamedTuple):
 
     def find_rendering(self, document: Document) -> Rendering | None:
         """Return the chart or kustomization of the new side that rendered *document*, if any."""
-        for rendering in self.new:
-            if any(rendering.display_name(rendered.source) == document.file for rendered in rendering.objects):
-                return rendering
-        return None
+        return next((rendering for rendering in self.new if _find_source(rendering, document)), None)
 
     def lacks_edit_to(self, document: Document, value: object) -> bool:
         """Return True if *document* is rendered, and no line that the change adds to its sources has *value*."""
         rendering = self.find_rendering(document)
         if rendering is None or all(old.match_key != rendering.match_key for old in self.old):
             return False
-        sources = (rendered.source for rendered in rendering.objects)
-        source = next(source for source in sources if rendering.display_name(source) == document.file)
+        source = _find_source(rendering, document)
+        assert source is not None
         added = (line for line in self._edited_lines_for(rendering, source) if not line.is_gone)
         return all(str(value) not in _words_in(line) for line in added)
 
@@ -72,33 +70,16 @@ class RenderedSources(NamedTuple):
         unless they are in one edited block. A tie between files goes to the last values file, or else to the template.
         """
         for rendering in (*self.new, *self.old):
-            source = next(
-                (
-                    rendered.source
-                    for rendered in rendering.objects
-                    if rendering.display_name(rendered.source) == document.file
-                ),
-                None,
-            )
+            source = _find_source(rendering, document)
             if source is None:
                 continue
             if not path and (deletion := self._deletion(rendering, source, document)):
                 return str(deletion.file), deletion.line
             if rendering in self.new and _renders(rendering, document):
-                edited, words = (
-                    [*self._edited_lines_for(rendering, source)] if path else [],
-                    _field_words(document.value, path),
-                )
+                edited = [*self._edited_lines_for(rendering, source)] if path else []
+                words = _field_words(document.value, path)
             else:  # a value may have disabled the object
-                counterpart = next(
-                    (new for new in self.new if new.match_key == rendering.match_key and new.release), None
-                )
-                lines = self._edited_lines_for(counterpart, source) if counterpart else ()
-                edited = [
-                    line
-                    for line in lines
-                    if counterpart and (line.file in counterpart.values or line.file.name == VALUES)
-                ]
+                edited = self._list_edited_values(rendering, source)
                 words = {"false", *SHORT_NAMES.get(document.kind, ())}
             fits = [len(words & _words_in(line)) for line in edited]
             best = [line for line, fit in zip(edited, fits, strict=True) if fit == max(fits)]
@@ -110,16 +91,16 @@ class RenderedSources(NamedTuple):
             return str(best[0].file), _line_in_block(best, edited, path)
         return None
 
+    def _list_edited_values(self, rendering: Rendering, source: Path) -> list[EditedLine]:
+        new = next((new for new in self.new if new.match_key == rendering.match_key and new.release), None)
+        if new is None:
+            return []
+        lines = self._edited_lines_for(new, source)
+        return [line for line in lines if line.file in new.values or line.file.name == VALUES]
+
     def _deletion(self, rendering: Rendering, source: Path, document: Document) -> EditedLine | None:
         """Find the new ``$patch: delete`` line that is nearest to the kind and name of a removed object."""
-        new = next(
-            (
-                candidate
-                for candidate in self.new
-                if candidate.match_key == rendering.match_key and not candidate.release
-            ),
-            None,
-        )
+        new = next((new for new in self.new if new.match_key == rendering.match_key and not new.release), None)
         name = str(value_at(document.value, ("metadata", "name")))
         if new is None or any(rendered.identity[::2] == (document.kind, name) for rendered in new.objects):
             return None
@@ -152,6 +133,11 @@ class RenderedSources(NamedTuple):
         for file in dict.fromkeys(new.files):
             if file == source or file not in others:
                 yield from _edited_lines(values.get(file, old.folder / os.path.relpath(file, new.folder)), file)
+
+
+def _find_source(rendering: Rendering, document: Document) -> Path | None:
+    sources = (rendered.source for rendered in rendering.objects)
+    return next((source for source in sources if rendering.display_name(source) == document.file), None)
 
 
 def _read_contents(chart: Rendering) -> list[bytes]:
@@ -224,7 +210,5 @@ def _edited_lines(old: Path, new: Path) -> Iterator[EditedLine]:
 
 def _field_words(value: Any, path: FieldPath) -> set[str]:
     """Return the name of the field at *path*, and its value if that is a scalar."""
-    for step in path:
-        exists = step in value if isinstance(value, dict) else isinstance(value, list) and step in range(len(value))
-        value = value[step] if exists else None
+    value = field_at(value, *path)
     return {*map(str, path[-1:]), *([str(value)] if isinstance(value, str | int | float) else [])}

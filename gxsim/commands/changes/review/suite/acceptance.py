@@ -97,10 +97,6 @@ class Acceptance:
             return accept(finding, exception)
         return finding
 
-    def mark_used(self, exceptions: Iterable[Accepted]) -> None:
-        """Record that another judge of the same suite needed these *exceptions*."""
-        self.exceptions.used.update(exceptions)
-
     def close_gaps(self, summary: InputSummary) -> InputSummary:
         """Return *summary* without the gaps that exceptions accept."""
         if not self.suite.exceptions:  # not even those of an earlier version of the suite
@@ -139,11 +135,11 @@ class Acceptance:
             application = self.judge.applications.of(ObjectRef(*finding.workloads[0]))
             names += application.selector, f"{application.kind}:{application.name}"
         matches = self.exceptions.match(names, [finding.rule], failure)
+        rule = DATA_LOSS if _loses_data(finding) else finding.rule
         if _loses_data(finding):
             matches = [match for match in matches if match not in self.judge.suite.exceptions]
             matches += self.exceptions.match(names, [DATA_LOSS], failure)
         exception = self.exceptions.use(matches, finding.downtime_s)
-        rule = DATA_LOSS if _loses_data(finding) else finding.rule
         return exception or self.exceptions.find_for_each(finding.group_objects, rule)
 
 

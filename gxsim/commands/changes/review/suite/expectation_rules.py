@@ -1,9 +1,9 @@
 """Report the expectations of a suite that a cluster fails, or that a change breaks or worsens."""
 
 import math
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
-from typing import Annotated, NamedTuple
+from typing import Annotated
 
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.capacity.copies.requested_increment import median_pod
@@ -28,7 +28,7 @@ from gxsim.commands.changes.review.suite.objectives import objective_finding
 from gxsim.errors import raise_all
 from gxsim.model.base.model_options import CORRECT_GRAPH
 from gxsim.model.base.notes import NO_EFFECT, Note
-from gxsim.model.base.table import Row, Table, TableSchema
+from gxsim.model.base.table import Row, TableSchema
 from gxsim.model.spec.expectation import Expectation
 from gxsim.model.spec.placement_metrics import METRICS
 from gxsim.model.spec.suite import SERVICE_METRICS, UNAVAILABLE, Disruption, is_objective, is_reserve, is_target
@@ -60,15 +60,7 @@ class ExpectedRow(Row, frozen=True):
 EXPECTED = TableSchema.of(ExpectedRow, "expected", given_by=("gxsim diff",))
 
 
-class ExpectationResults(NamedTuple):
-    """The findings on a suite's expectations, the table ``expected``, and related notes."""
-
-    findings: list[Finding]
-    expected: Table
-    notes: list[Note]
-
-
-def check_expectations(side: ClusterView, judge: Judge) -> ExpectationResults:
+def check_expectations(side: ClusterView, judge: Judge) -> list[Finding]:
     """Report each object that fails an expectation. Raises ScenarioError for one that matches nothing."""
     evaluator, findings = ExpectationEvaluator(side, judge), list[Finding]()
     for expectation in _list_expectations(judge.suite, [evaluator]):
@@ -78,8 +70,7 @@ def check_expectations(side: ClusterView, judge: Judge) -> ExpectationResults:
     needs_runs = any(item.max_downtime_s is not None or item.takes_down for item in judge.suite.exceptions)
     if needs_runs or judge.suite.awaits_exceptions:
         evaluator.downtimes.judge_failures(Disruption.NODE)
-    notes = [*notes_on_cases(judge.suite), *judge.suite.notes_on_rollout_targets()]
-    return ExpectationResults(findings, EXPECTED.build(()), notes)
+    return findings
 
 
 def compare_expectations(
@@ -100,7 +91,9 @@ def compare_expectations(
         ordered, failing = rank_observations(expectation, new.observe(expectation))
         before = old.observe(expectation) if failing else {}
         worse = {name: now for name, now in failing if _is_worse(expectation, now, before.get(name))}
-        findings += _regression_findings(change.new, expectation, worse, before)
+        for name, now in worse.items():
+            was = before[name].text if name in before else ""
+            findings.append(with_old_value(expectation_finding(change.new, expectation, name, now), was))
         candidates = (
             *((BROKEN, name, now) for name, now in worse.items()),
             *((AS_BEFORE, name, now) for name, now in failing),
@@ -200,14 +193,6 @@ def _is_worse(expectation: Expectation, now: Observation, before: Observation | 
     return badness(expectation, now.value) > badness(expectation, before.value) + tolerance
 
 
-def _regression_findings(
-    side: ClusterView, expectation: Expectation, worse: Mapping[str, Observation], before: Mapping[str, Observation]
-) -> Iterator[Finding]:
-    for name, now in worse.items():
-        was = before[name].text if name in before else ""
-        yield with_old_value(expectation_finding(side, expectation, name, now), was)
-
-
 def with_old_value(finding: Finding, was: str) -> Finding:
     """Return *finding* with what its object *was* before the change, which is empty for a new object."""
     remark = f"was {was}" if was else "new"
@@ -228,7 +213,6 @@ def expectation_finding(side: ClusterView, expectation: Expectation, name: str, 
         object=name,
         rule=EXPECTATION,
         severity=ERROR,
-        before="",
         after=now.text,
         message=f"{statement}: {now.text}",
         summary=f"expectation {statement}" + (f" for {name}" if expectation.argument and name != CLUSTER else ""),

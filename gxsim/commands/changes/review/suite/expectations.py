@@ -4,7 +4,6 @@ import math
 from collections.abc import Mapping
 from fnmatch import fnmatchcase
 from functools import cached_property
-from typing import TYPE_CHECKING
 
 from gxsim.analysis.capacity.copies.quality import PlacementQuality, measure_quality
 from gxsim.analysis.fit.sampling import MAX_NODE_SETS
@@ -34,9 +33,7 @@ from gxsim.model.spec.suite import (
 from gxsim.simulation.dependencies.graph import service_vertex
 from gxsim.simulation.dependencies.quorum_stores import quorum_tolerance
 from gxsim.util.units import counted, listed
-
-if TYPE_CHECKING:
-    from gxsim.analysis.latency.objectives import ObjectiveMeter
+lazy from gxsim.analysis.latency.objectives import ObjectiveMeter
 
 NamedObservation = tuple[str, Observation]
 
@@ -159,7 +156,6 @@ class ExpectationEvaluator:
 
     @cached_property
     def _meter(self) -> ObjectiveMeter:
-        from gxsim.analysis.latency.objectives import ObjectiveMeter  # start-up time: it loads traffic
 
         return ObjectiveMeter(self.side.placed.case, self.state, exceptions=self.judge.exceptions)
 

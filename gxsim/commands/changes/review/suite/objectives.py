@@ -1,7 +1,6 @@
 """Present the result of an objective as an observation and as a finding."""
 
 import math
-from typing import TYPE_CHECKING
 
 from gxsim.analysis.base.assumed_load import find_assumed_load
 from gxsim.analysis.base.verdict import Verdict
@@ -12,9 +11,7 @@ from gxsim.commands.changes.review.findings import ERROR, EXPECTATION, NOT_JUDGE
 from gxsim.commands.changes.review.suite.acceptance import accept
 from gxsim.commands.changes.review.suite.downtimes import Observation
 from gxsim.model.spec.suite import ANSWERED, Disruption
-
-if TYPE_CHECKING:
-    from gxsim.analysis.latency.objectives import ObjectiveResult
+lazy from gxsim.analysis.latency.objectives import ObjectiveResult
 
 
 def observe_objective(result: ObjectiveResult) -> Observation:
@@ -44,7 +41,6 @@ def objective_finding(side: ClusterView, result: ObjectiveResult) -> Finding:
         object=result.name,
         rule=NOT_JUDGED if result.is_close_call else EXPECTATION,
         severity=WARNING if result.is_close_call else ERROR,
-        before="",
         after=result.value_text,
         message=f"{statement}: {result.describe()}",
         summary=f"objective {statement}: {result.why_unknown or result.describe()}",

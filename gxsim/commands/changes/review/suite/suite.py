@@ -160,15 +160,12 @@ def _load_trace(nodes: Path, pods: Path) -> Cluster:
 
 def _trace_nodes(table: CsvTable) -> tuple[Node, ...]:
     names, models = table.names("sn"), table.texts("model", optional=True)
-    amounts = zip(*map(table.whole_numbers, ("cpu_milli", "memory_mib", "gpu")), strict=True)
-    return tuple(_trace_node(*node) for node in zip(names, models, amounts, strict=True))
-
-
-def _trace_node(name: str, model: str, amounts: tuple[int, int, int]) -> Node:
-    cpu_milli, memory_mib, gpus = amounts
-    capacity = {"cpu": cpu_milli, "memory": memory_mib * MEBIBYTE, "pods": 10_000, GPU: 1000 * gpus}
-    labels = {HOSTNAME: name} | ({GPU_MODEL: model} if model else {})
-    return Node(name=name, labels=labels, allocatable=capacity, capacity=capacity)
+    amounts, nodes = map(table.whole_numbers, ("cpu_milli", "memory_mib", "gpu")), []
+    for name, model, cpu_milli, memory_mib, gpus in zip(names, models, *amounts, strict=True):
+        capacity = {"cpu": cpu_milli, "memory": memory_mib * MEBIBYTE, "pods": 10_000, GPU: 1000 * gpus}
+        labels = {HOSTNAME: name} | ({GPU_MODEL: model} if model else {})
+        nodes.append(Node(name=name, labels=labels, allocatable=capacity, capacity=capacity))
+    return tuple(nodes)
 
 
 def _trace_pods(table: CsvTable) -> tuple[Pod, ...]:
