@@ -6,7 +6,7 @@ import pytest
 
 import gxsim
 from gxsim.analysis.outage.user_harms import HarmKind
-from gxsim.commands.changes.whatif.user_outages import find_change_harms
+from gxsim.commands.changes.whatif.causes import find_change_harms
 from gxsim.commands.report.render import render
 from gxsim.report.failures.user_rows import list_user_rows
 from tests.support import builders

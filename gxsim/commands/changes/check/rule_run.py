@@ -8,9 +8,7 @@ from gxsim.analysis.targets.suite import Suite
 from gxsim.commands.changes.check.rules import (
     access_rules,
     condition_rules,
-    database_rules,
     datastore_rules,
-    dns_name_rules,
     drain_rules,
     health_rules,
     hpa_rules,
@@ -18,13 +16,10 @@ from gxsim.commands.changes.check.rules import (
     manifest_rules,
     network_rules,
     node_failure_rules,
-    node_replacement_rules,
     peak_rules,
     pod_security_rules,
-    quorum_domain_rules,
     quota_rules,
     reference_rules,
-    report_rules,
     restart_rules,
     route_rules,
     selector_rules,
@@ -65,7 +60,7 @@ RULES: list[Rule] = [
     warning_sign_rules.warning_sign_findings,
     manifest_rules.manifest_findings,
     route_rules.route_findings,
-    dns_name_rules.dns_name_findings,
+    route_rules.dns_name_findings,
     reference_rules.reference_findings,
     network_rules.network_findings,
     workload_rules.workload_findings,
@@ -73,7 +68,7 @@ RULES: list[Rule] = [
     node_failure_rules.side_effect_findings,
     node_failure_rules.spare_capacity_findings,
     peak_rules.peak_findings,
-    database_rules.database_findings,
+    datastore_rules.database_findings,
     datastore_rules.datastore_findings,
     network_rules.denied_dependency_findings,
     network_rules.partitioned_group_findings,
@@ -90,7 +85,7 @@ RULES: list[Rule] = [
     single_point_rules.single_point_findings,
     quota_rules.quota_findings,
     drain_rules.drain_findings,
-    node_replacement_rules.node_replacement_findings,
+    drain_rules.node_replacement_findings,
 ]
 # These rules need scheduled pods. Without nodes in the input they run on assumed ones, which the others never see.
 RESILIENCE_RULES = (
@@ -104,7 +99,7 @@ RESILIENCE_RULES = (
 RULE_ORDER = (
     health_rules.NO_QUORUM,
     NO_ENDPOINT,
-    database_rules.SEPARATE_DATABASES,
+    datastore_rules.SEPARATE_DATABASES,
     CONNECTION,
     manifest_rules.RULE,
     health_rules.NODE_NOT_READY,
@@ -170,8 +165,8 @@ class RuleRun:
                 self.sources.setdefault((finding.rule, finding.object), set()).add(rule)
                 findings.append(finding)
         if inspection.has_all_nodes and len(rules) == len(self.rules):  # it reports only what no other rule does
-            findings += list(quorum_domain_rules.quorum_domain_findings(inspection, acceptance.judge, findings))
-        findings = _without_diagnostics(inspection, report_rules.with_reported_trouble(inspection, findings))
+            findings += list(single_point_rules.quorum_domain_findings(inspection, acceptance.judge, findings))
+        findings = _without_diagnostics(inspection, condition_rules.with_reported_trouble(inspection, findings))
         findings = [*map(acceptance.apply, with_target_fixes([*findings, *others]))]
         findings = _limit_to_namespace(findings, scheduled, self.namespace) if self.namespace else findings
         findings = with_ratings(acceptance.judge, findings)
@@ -218,7 +213,7 @@ def _sort_key(finding: Finding) -> tuple[int, float]:
     """Return the sort key of *finding* within its severity: the rank of its rule, then its weight."""
     if finding.severity == WARNING and finding.rule in LAST_WARNINGS:
         return len(RULE_ORDER) + LAST_WARNINGS.index(finding.rule), -finding.weight
-    if finding.rule == database_rules.SEPARATE_DATABASES and not finding.weight:  # the Service has no known caller
+    if finding.rule == datastore_rules.SEPARATE_DATABASES and not finding.weight:  # the Service has no known caller
         return len(RULE_ORDER), 0.0
     rule = single_point_rules.RULE if finding.rule == node_failure_rules.NODE_LOSS else finding.rule
     return RULE_ORDER.index(rule), -finding.weight

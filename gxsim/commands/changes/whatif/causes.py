@@ -1,5 +1,7 @@
 """Find the causes and the victims of the outages that a change brings about."""
 
+import math
+from collections.abc import Mapping
 from dataclasses import replace
 from functools import cached_property
 from typing import NamedTuple
@@ -7,6 +9,7 @@ from typing import NamedTuple
 from msgspec import structs
 
 from gxsim.analysis.advice.adviser import Adviser
+from gxsim.analysis.comparison.placement_diff import Difference
 from gxsim.analysis.drain.blockers import Obstacle
 from gxsim.analysis.drain.impacts import find_obstacle_impact
 from gxsim.analysis.fit.displaced_pods import pods_on_nodes
@@ -15,6 +18,8 @@ from gxsim.analysis.outage.find_impacts import find_impacts
 from gxsim.analysis.outage.impact import Impact, is_route, object_ref
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
 from gxsim.analysis.outage.outages import CONTROL_PLANE
+from gxsim.analysis.outage.user_harms import UserHarm, find_user_harms
+from gxsim.analysis.placement.place import Placed
 from gxsim.analysis.remediation.control_plane import can_host_control_plane
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.propose import propose_control_plane_nodes
@@ -38,7 +43,7 @@ from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.node import Node, zone_of
 from gxsim.model.spec.suite import Disruption
-from gxsim.simulation.dependencies.graph import CHANNEL, PATH, SERVICE, Vertex
+from gxsim.simulation.dependencies.graph import CHANNEL, PATH, SERVICE, Vertex, service_vertex
 from gxsim.simulation.dependencies.propagation import FAILS, MAY_FAIL, propagate_failure
 from gxsim.simulation.raft.control_plane_roles import control_plane_roles
 from gxsim.simulation.reasons import Reason, ReasonCode
@@ -223,3 +228,35 @@ def find_victims(judge: Judge, workload: ObjectRef, downtime_s: float) -> list[J
         if is_route(impact) or find_workload(judge, impact.object) != workload:
             others.append(impact)
     return list(judge.judge(others, None))
+
+
+def find_change_harms(difference: Difference, after: Placed) -> list[UserHarm]:
+    """Return what users notice of the outages in *difference*, worst first. *after* is the changed cluster."""
+    downtimes_s: dict[Vertex, float] = {}
+    for outage in difference.outages:
+        service = service_vertex(outage.service)
+        if downtime_s := outage.none_s:
+            downtimes_s[service] = max(downtime_s, downtimes_s.get(service, 0.0))
+    if not downtimes_s:
+        return []
+    classifier = ImpactClassifier(after.case, after.state)
+    downtimes_s |= _find_dependent_downtimes(downtimes_s, classifier)
+    down = (Impact(ObjectRef(*vertex), Effect.DOWN, downtime_s=time_s) for vertex, time_s in downtimes_s.items())
+    return find_user_harms(find_impacts(down, classifier), after.case.model)
+
+
+def _find_dependent_downtimes(downtimes_s: Mapping[Vertex, float], classifier: ImpactClassifier) -> dict[Vertex, float]:
+    """Return the downtime of each path and channel. Temporary outages count alone, because they need not overlap."""
+    graph = classifier.graph
+    dependents = [Vertex(PATH, "", path.name) for path in classifier.model.paths if path.share]
+    dependents += graph.vertices_by_kind(CHANNEL)
+    if not dependents:
+        return {}
+    known = {service: time_s for service, time_s in downtimes_s.items() if service in graph.vertices}
+    shortest_first = sorted((time_s, [service]) for service, time_s in known.items() if time_s < math.inf)
+    shortest_first.append((math.inf, [service for service, time_s in known.items() if time_s == math.inf]))
+    longest_s: dict[Vertex, float] = {}
+    for downtime_s, services in shortest_first:
+        states = propagate_failure(graph, services)
+        longest_s |= {vertex: downtime_s for vertex in dependents if states.get(vertex) == FAILS}
+    return longest_s

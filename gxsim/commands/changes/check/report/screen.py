@@ -27,7 +27,7 @@ from gxsim.commands.changes.review.report.findings import (
     suite_document,
     with_accepted_risks,
 )
-from gxsim.commands.changes.review.report.unrendered import name_releases, unrendered_caveat, unrendered_document
+from gxsim.commands.changes.review.report.unchecked import name_releases, unrendered_caveat, unrendered_document
 from gxsim.kube.state import ClusterState, pod_workload_key
 from gxsim.model.base.notes import CAPACITY_NOT_JUDGED, GapReason
 from gxsim.report.capacity.names import MAX_TWO_LINES, first_that_fits, join_names

@@ -1,7 +1,8 @@
-"""Report datastores whose settings would cost them their data, or their return from a full stop."""
+"""Report datastores that would lose their data, do not share it, or cannot return from a full stop."""
 
 from collections.abc import Iterator
 from dataclasses import replace
+from functools import partial
 from posixpath import dirname
 
 import numpy as np
@@ -9,19 +10,33 @@ import numpy as np
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.placement.admission_denials import locate_in_pod_spec
 from gxsim.analysis.targets.severe_harm import SevereHarm
-from gxsim.commands.changes.review.base.change import ReviewedChange
+from gxsim.commands.changes.review.base.change import ClusterView, ReviewedChange
 from gxsim.commands.changes.review.base.inspection import Inspection
-from gxsim.commands.changes.review.findings import ERROR, NOT_READY, STARTUP_CYCLE, WARNING, Finding, qualified_name
+from gxsim.commands.changes.review.findings import (
+    ERROR,
+    NOT_READY,
+    STARTUP_CYCLE,
+    WARNING,
+    Finding,
+    parse_key,
+    qualified_name,
+)
 from gxsim.kube.datastores.availability import PeerNeed
 from gxsim.kube.datastores.data_directory import DirectoryCoverage, find_data_version
 from gxsim.kube.datastores.replication import holds_no_data
 from gxsim.kube.datastores.resolution import find_stores
 from gxsim.kube.kubelet.node_local_data import WITHOUT_OWN_DATA, find_misplaced_data, has_persistent_data
 from gxsim.kube.state import NO_OWNER, ClusterState, Owner, pod_top_owners
+from gxsim.model.base.model_options import ADD_REPLICAS
 from gxsim.model.k8s.pod import STORE_ANNOTATION, PodTemplate
 from gxsim.model.spec.suite import DATA_LOSS
+from gxsim.simulation.dependencies.build import get_graph
+from gxsim.simulation.dependencies.graph import SERVICE
+from gxsim.simulation.dependencies.separate_databases import SeparateDatabases, find_separate_databases
+from gxsim.util.sentences import Sentence
 
 CONVERTER_WORDS = ("upgrade", "migrat")  # Heuristic: most other init containers only set permissions or copy files.
+SEPARATE_DATABASES = "separate-databases"
 
 
 def datastore_findings(inspection: Inspection) -> Iterator[Finding]:
@@ -148,4 +163,48 @@ def _as_doubt(deadlock: Finding) -> Finding:
         fix=f"If the probe of {name} passes without peers, annotate it with {STORE_ANNOTATION}: probeNeedsPeers=false. "
         "Otherwise use podManagementPolicy: Parallel",
         obstacle="",
+    )
+
+
+def database_findings(inspection: Inspection) -> Iterator[Finding]:
+    """Report each Service that selects several unreplicated databases, at its selector."""
+    for databases in _find_separate_databases(inspection.side):
+        yield inspection.with_cause_location(_separate_databases_finding(databases))
+
+
+def new_database_findings(change: ReviewedChange) -> Iterator[Finding]:
+    """Report Services that select more unreplicated databases than before, at the edited Service or replica count."""
+    current = _find_separate_databases(change.new)
+    before = (
+        {previous.service: len(previous.pods) for previous in _find_separate_databases(change.old)} if current else {}
+    )
+    for databases in current:
+        count = before.get(databases.service, 0)
+        if len(databases.pods) > count:
+            finding = replace(_separate_databases_finding(databases), before=f"{count} databases" if count else "")
+            edited = [key for key in finding.workloads if key in change.edits and finding.cause not in change.edits]
+            yield replace(finding, cause=edited[0], path=("spec", "replicas")) if edited else finding
+
+
+def _find_separate_databases(side: ClusterView) -> list[SeparateDatabases]:
+    model = side.placed.case.model
+    return find_separate_databases(side.state, model, partial(get_graph, side.state, model))
+
+
+def _separate_databases_finding(databases: SeparateDatabases) -> Finding:
+    """Build the finding. It is an error only if the Model confirms it, because manifests omit manual setup."""
+    problem = f"{len(databases.pods)} databases do not share their data"
+    fix = Sentence(f"Replicate the databases behind {databases.service}, or declare their replicas: ", ADD_REPLICAS)
+    return Finding.on(
+        parse_key(f"{SERVICE} {databases.service}"),
+        SEPARATE_DATABASES,
+        ERROR if databases.is_stated else WARNING,
+        f"the Service's {problem}: {databases.effect}",
+        after=f"{len(databases.pods)} databases",
+        problem=problem,
+        fix="" if databases.is_stated else fix,
+        summary=databases.summary,
+        path=("spec", "selector"),
+        weight=float(databases.is_called),
+        workloads=tuple(parse_key(f"{workload.kind} {workload.key}") for workload in databases.workloads),
     )

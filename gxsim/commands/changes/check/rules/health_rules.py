@@ -30,9 +30,8 @@ from gxsim.analysis.remediation.unready_pods import (
 from gxsim.analysis.state.service_status import ServiceStatus
 from gxsim.analysis.state.unready_pods import explain_unready
 from gxsim.commands.changes.check.rules.single_point_rules import describe_impact, name_hosts
-from gxsim.commands.changes.review.base.assumed_cluster import UNLESS_NODE_LOCAL, is_multi_attach_assumed
 from gxsim.commands.changes.review.base.inspection import Inspection
-from gxsim.commands.changes.review.base.next_pod import needs_surge
+from gxsim.commands.changes.review.base.next_pod import UNLESS_NODE_LOCAL, is_multi_attach_assumed, needs_surge
 from gxsim.commands.changes.review.findings import (
     ERROR,
     NO_ENDPOINT,

@@ -4,10 +4,9 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from gxsim.analysis.placement.later_pods import find_autoscaled_workloads
-from gxsim.commands.changes.review.base.assumed_cluster import UNLESS_NODE_LOCAL, is_multi_attach_assumed
 from gxsim.commands.changes.review.base.change import ClusterView, ReviewedChange
 from gxsim.commands.changes.review.base.inspection import Inspection
-from gxsim.commands.changes.review.base.next_pod import can_miss_volume
+from gxsim.commands.changes.review.base.next_pod import UNLESS_NODE_LOCAL, can_miss_volume, is_multi_attach_assumed
 from gxsim.commands.changes.review.findings import CONDITION, WARNING, Finding, Key
 from gxsim.kube.controllers.hpa.steady_state import metric_request_milli
 from gxsim.kube.demand.containers import long_running_containers

@@ -4,8 +4,9 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from gxsim.analysis.placement.admission_denials import locate_in_pod_spec
+from gxsim.commands.changes.review.base.change import ReviewedChange
 from gxsim.commands.changes.review.base.inspection import Inspection
-from gxsim.commands.changes.review.findings import NOT_JUDGED, STARTUP_CYCLE, WARNING, Finding
+from gxsim.commands.changes.review.findings import ERROR, NOT_JUDGED, STARTUP_CYCLE, WARNING, Finding
 from gxsim.loader.source_locations import ObjectField
 from gxsim.simulation.dependencies.graph import SERVICE, Dependency, StartupNeed
 from gxsim.simulation.dependencies.startup_cycles import StartupCycle, find_startup_cycles
@@ -76,3 +77,16 @@ def _fix(cycle: StartupCycle) -> str:
         case StartupNeed.NETWORK:
             return f"Run {name} with hostNetwork: true"
     return f"Let {name} start without {first.target.title}, and retry in the background"
+
+
+def new_startup_cycle_findings(change: ReviewedChange) -> Iterator[Finding]:
+    """Report the cycles of the new side that hold a workload which could start from nothing before."""
+    cycles = find_startup_cycles(change.new.state, change.sides.new.model)
+    if not cycles:
+        return
+    before = find_startup_cycles(change.old.state, change.sides.old.model)
+    known = {tuple(workload) for cycle in before for workload in cycle.stuck}
+    for cycle in cycles:
+        finding = cycle_finding(cycle)
+        if not known.issuperset(map(change.old_key, finding.workloads)):
+            yield replace(finding, severity=ERROR) if cycle.is_certain else finding

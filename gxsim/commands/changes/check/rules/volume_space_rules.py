@@ -1,10 +1,11 @@
-"""Report new Longhorn volumes whose replicas do not all fit on a disk."""
+"""Report new and enlarged volumes that Longhorn's disks cannot take, for ``check`` and ``diff``."""
 
 from collections.abc import Container, Iterator
 
 import numpy as np
 
 from gxsim.analysis.placement.restarts import workload_key
+from gxsim.commands.changes.review.base.change import ReviewedChange
 from gxsim.commands.changes.review.base.inspection import Inspection
 from gxsim.commands.changes.review.findings import ERROR, WARNING, Finding
 from gxsim.kube.state import ClusterState
@@ -76,3 +77,27 @@ def _report_volume(state: ClusterState, volume: NewVolume) -> Finding:
         path=SIZE_PATH if is_written else (),
         workloads=workloads,
     )
+
+
+def review_volume_space(change: ReviewedChange) -> tuple[list[Finding], list[Note]]:
+    """Return the findings on the volumes that *change* adds or enlarges, and a note if their disks are unknown."""
+    state, known = change.new.state, change.old.state.storage.claims
+    disks = ReplicaDisks(state, change.sides.new.objects)
+    findings = [*new_volume_findings(state, disks, known), *_resize_findings(change)]
+    return findings, [*notes_on_unknown_disks(disks, known)]
+
+
+def _resize_findings(change: ReviewedChange) -> Iterator[Finding]:
+    old, new = change.old.state.storage.claims, change.new.state.storage.claims
+    resizes = [
+        (key, new[key].size_bytes) for key in sorted(new) if key in old and new[key].size_bytes > old[key].size_bytes
+    ]
+    if not resizes:
+        return
+    disks = ReplicaDisks(change.old.state, change.sides.new.objects)
+    for (key, size_bytes), small in zip(resizes, disks.find_small_disks(resizes), strict=True):
+        if small:
+            nodes = listed([disk.node for disk in small], 3)
+            message = f"Longhorn rejects the resize to {human_bytes(size_bytes)}, for lack of disk space on {nodes}"
+            fix = f"Enlarge Longhorn's disks on {nodes} before you resize PVC {key}"
+            yield Finding.on((PVC, *split_key(key)), RULE, ERROR, message, fix=fix, path=SIZE_PATH)

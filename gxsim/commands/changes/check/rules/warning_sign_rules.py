@@ -7,13 +7,14 @@ from gxsim.analysis.edits.replica_growth import ReplicaCap, describe_raising_max
 from gxsim.analysis.placement.memory_pressure import describe_overrun, find_full_nodes
 from gxsim.analysis.remediation.node_pressure import propose_higher_request
 from gxsim.analysis.remediation.unready_pods import build_logs_command, propose_for_oom_kill
-from gxsim.commands.changes.review.base.capped_hpas import find_load_caps, load_cap_finding
 from gxsim.commands.changes.review.base.inspection import Inspection
 from gxsim.commands.changes.review.base.measurements import (
     HPA_AT_MAX,
     MEMORY_LIMIT,
     NEAR_LIMIT,
+    find_load_caps,
     find_slow_starters,
+    load_cap_finding,
     memory_hpa_findings,
     slow_start_finding,
 )

@@ -9,13 +9,14 @@ from gxsim.analysis.remediation.causes import Confined
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.rollout_settings import propose_for_multi_attach
-from gxsim.commands.changes.review.base.assumed_cluster import UNLESS_NODE_LOCAL, is_multi_attach_assumed
 from gxsim.commands.changes.review.base.inspection import Inspection
 from gxsim.commands.changes.review.base.next_pod import (
+    UNLESS_NODE_LOCAL,
     NodeFilter,
     SurgeCheck,
     combine_filters,
     describe_stuck_rollout,
+    is_multi_attach_assumed,
     narrowest_filter,
     needs_surge,
     next_pod_denial,

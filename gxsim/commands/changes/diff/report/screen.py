@@ -44,8 +44,12 @@ from gxsim.commands.changes.review.report.findings import (
     suite_document,
     with_accepted_risks,
 )
-from gxsim.commands.changes.review.report.unchecked import describe_unchecked
-from gxsim.commands.changes.review.report.unrendered import name_releases, unrendered_caveat, unrendered_document
+from gxsim.commands.changes.review.report.unchecked import (
+    describe_unchecked,
+    name_releases,
+    unrendered_caveat,
+    unrendered_document,
+)
 from gxsim.commands.changes.review.suite.expectation_rules import AS_BEFORE, HOLDS, NO_OBJECT, UNDECIDED
 from gxsim.loader.render.placeholders import ABOUT_PLACEHOLDERS
 from gxsim.model.base.notes import ASSUMED, CAPACITY_NOT_JUDGED

@@ -1,7 +1,7 @@
 """The short answer of ``gxsim diff`` for equal documents, which needs no cluster."""
 
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.commands.changes.review.report.unrendered import unrendered_caveat
+from gxsim.commands.changes.review.report.unchecked import unrendered_caveat
 from gxsim.commands.changes.review.source.equal_documents import EqualDocuments
 from gxsim.report.common.answer import Answer
 from gxsim.report.common.block import Foot

@@ -19,8 +19,7 @@ from gxsim.analysis.state.service_status import find_unready_services
 from gxsim.analysis.targets.judge import disruption_of
 from gxsim.analysis.targets.suite import Suite
 from gxsim.commands.changes.diff.rules.control_plane import control_plane_findings, label_with_leader
-from gxsim.commands.changes.diff.rules.failure_domains import NODE, ChangeScope, Suspicion
-from gxsim.commands.changes.diff.rules.stranded_workloads import is_trade_of_victims
+from gxsim.commands.changes.diff.rules.failure_domains import NODE, ChangeScope, Suspicion, is_trade_of_victims
 from gxsim.commands.changes.review.base.change import ClusterView
 from gxsim.commands.changes.review.base.failure_causes import (
     NODE_TIMING_TOLERANCE_S,

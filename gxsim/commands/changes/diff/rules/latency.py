@@ -25,9 +25,9 @@ from gxsim.commands.changes.review.suite.expectation_rules import (
     HOLDS,
     UNDECIDED,
     ExpectedRow,
+    objective_finding,
     with_old_value,
 )
-from gxsim.commands.changes.review.suite.objectives import objective_finding
 from gxsim.kube.demand.supply import build_cpu_model
 from gxsim.kube.state import PENDING
 from gxsim.model.k8s.pod import PodTemplate

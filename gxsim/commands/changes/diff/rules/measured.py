@@ -6,12 +6,13 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.commands.changes.review.base.capped_hpas import find_load_caps, load_cap_finding
 from gxsim.commands.changes.review.base.change import ReviewedChange
 from gxsim.commands.changes.review.base.measurements import (
     MEMORY_LIMIT,
     NEAR_LIMIT,
+    find_load_caps,
     find_slow_starters,
+    load_cap_finding,
     memory_hpa_findings,
     slow_start_finding,
 )

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from enum import IntEnum
 from itertools import groupby
 from math import inf
 from typing import Any
@@ -21,13 +22,11 @@ from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.runs.preemption import Preemptor
 from gxsim.analysis.targets.severe_harm import SevereHarm, classify_severe_harm
 from gxsim.commands.changes.check.rules.manifest_rules import rejection_finding
-from gxsim.commands.changes.diff.rules.hooks import hook_findings
-from gxsim.commands.changes.diff.rules.jobs import job_findings
+from gxsim.commands.changes.diff.rules.hooks import hook_findings, job_findings
+from gxsim.commands.changes.diff.rules.next_rollout import surge_findings
 from gxsim.commands.changes.diff.rules.node_drift import node_drift_findings
-from gxsim.commands.changes.diff.rules.rollout_scale import RolloutClass, classify_downtime, stalled_before
-from gxsim.commands.changes.diff.rules.surge import surge_findings
 from gxsim.commands.changes.diff.rules.unready_pods import unready_findings
-from gxsim.commands.changes.diff.rules.workload import WorkloadChange, edited_workloads
+from gxsim.commands.changes.diff.rules.workload import WorkloadChange, edited_workloads, stalled_before
 from gxsim.commands.changes.review.base.change import ClusterView, ReviewedChange
 from gxsim.commands.changes.review.base.next_pod import rollout_bounds, workload_size
 from gxsim.commands.changes.review.findings import ERROR, INFO, WARNING, Finding, Key, qualified_name
@@ -52,6 +51,7 @@ from gxsim.simulation.reasons import brief_text
 from gxsim.util.units import counted, human_duration
 
 TIMING_NOISE_S = 5.0  # assumed difference in downtime between two runs of the same rollout
+BRIEF_DOWNTIME_S = 60.0
 
 
 def rollout_findings(change: ReviewedChange, known: Sequence[Finding]) -> Iterator[Finding]:
@@ -429,3 +429,22 @@ def _node_removal_findings(change: ReviewedChange) -> Iterator[Finding]:
             yield _finding(
                 ("Node", "", node.name), "removed", WARNING, text, before=pods, after="none", summary=summary
             )
+
+
+class RolloutClass(IntEnum):
+    """The effect of a rollout on a workload or a Service, from best to worst."""
+
+    NO_DOWNTIME = 0
+    BRIEF_DOWNTIME = 1
+    LONG_DOWNTIME = 2
+    STALLED = 3  # the old pods keep serving
+    STALLED_AND_DOWN = 4
+
+
+def classify_downtime(downtime_s: float) -> RolloutClass:
+    """Return the class of a rollout with this downtime, which is inf if it does not end."""
+    if downtime_s == inf:
+        return RolloutClass.STALLED_AND_DOWN
+    if downtime_s >= BRIEF_DOWNTIME_S:
+        return RolloutClass.LONG_DOWNTIME
+    return RolloutClass.BRIEF_DOWNTIME if downtime_s > 0 else RolloutClass.NO_DOWNTIME

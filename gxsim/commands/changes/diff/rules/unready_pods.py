@@ -13,11 +13,15 @@ from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.rollout_settings import propose_for_multi_attach
 from gxsim.analysis.remediation.unready_pods import propose_for_broken_components
 from gxsim.analysis.targets.severe_harm import SevereHarm
-from gxsim.commands.changes.diff.rules.rollout_scale import is_multi_attach
 from gxsim.commands.changes.diff.rules.workload import WorkloadChange
-from gxsim.commands.changes.review.base.assumed_cluster import UNLESS_NODE_LOCAL, is_multi_attach_assumed
 from gxsim.commands.changes.review.base.change import ClusterView, ReviewedChange
-from gxsim.commands.changes.review.base.next_pod import NodeFilter, combine_filters, stalls_on_volume
+from gxsim.commands.changes.review.base.next_pod import (
+    UNLESS_NODE_LOCAL,
+    NodeFilter,
+    combine_filters,
+    is_multi_attach_assumed,
+    stalls_on_volume,
+)
 from gxsim.commands.changes.review.findings import (
     ERROR,
     NOT_READY,
@@ -246,3 +250,8 @@ def _next_stall_finding(pair: WorkloadChange) -> Finding:
         "ReadWriteOnce volume that the old pod still uses."
     )
     return replace(finding, effect=effect, explanation=explanation)
+
+
+def is_multi_attach(why: Reason | str) -> bool:
+    """Return True if *why* is a Multi-Attach error."""
+    return isinstance(why, Reason) and why.code is ReasonCode.MULTI_ATTACH

@@ -7,6 +7,7 @@ from functools import cached_property
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.placement.blocker_labels import describe_blockers
 from gxsim.analysis.placement.rollout_bounds import find_rollout_bounds
 from gxsim.analysis.remediation.causes import Unschedulable
@@ -26,10 +27,12 @@ from gxsim.kube.state import ClusterState
 from gxsim.kube.state.control_plane import Attachments
 from gxsim.kube.state.volume_nodes import volume_nodes
 from gxsim.loader.nodes.cloned_nodes import CORDON
+from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.denial import POD_SECURITY, Denial
 from gxsim.model.k8s.fit_error import FitError
 from gxsim.model.k8s.node import Taint
 from gxsim.model.k8s.pod import NODE_CONDITIONS, PodTemplate, Toleration
+from gxsim.model.k8s.volume_drivers import UNKNOWN_DISKS, is_exclusive, known_driver
 from gxsim.simulation.dependencies.build import node_zone
 
 FINE, SMALLER_SURGE, NO_SURGE, STUCK, NOT_REPLACED = range(5)  # how a quota affects a workload, from best to worst
@@ -39,6 +42,7 @@ EFFECTS = {
     STUCK: "the next rollout stalls",
     NOT_REPLACED: "failed pods are not replaced",
 }
+UNLESS_NODE_LOCAL = " unless its storage is node-local"  # qualifies a finding if ``is_multi_attach_assumed``
 
 
 def workload_size(side: ClusterView, key: Key) -> int:
@@ -302,3 +306,17 @@ def next_pod_denial(state: ClusterState, admission: Admission, owner: int) -> De
     except AdmissionError as rejection:
         return None if rejection.denial.rule == POD_SECURITY else rejection.denial
     return None
+
+
+def is_multi_attach_assumed(cluster: Cluster, template: PodTemplate) -> bool:
+    """Return True if the nodes are made up, and no ReadWriteOnce PVC of *template* is known to need attaching.
+
+    The volumes may then be node-local, which draws all their pods to one node and avoids a Multi-Attach error.
+    """
+    if not has_assumed_nodes(cluster):
+        return False
+    claims = [claim for claim in cluster.claims if claim.key in template.claim_keys and is_exclusive(claim)]
+    names = {claim.storage_class for claim in claims}
+    provisioners = {known.provisioner for known in cluster.storage_classes if known.name in names}
+    drivers = [None if name == UNKNOWN_DISKS else known_driver(name) for name in provisioners]
+    return None in drivers and not any(driver.attaches for driver in drivers if driver)

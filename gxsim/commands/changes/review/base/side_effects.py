@@ -16,8 +16,8 @@ from gxsim.analysis.remediation.unblock import propose_quota_limits
 from gxsim.analysis.runs.failures import FailureKind
 from gxsim.analysis.targets.judge import Judge, disruption_of
 from gxsim.analysis.targets.suite import Suite
-from gxsim.commands.changes.review.base.capped_hpas import describe_cap_fix, find_load_caps
 from gxsim.commands.changes.review.base.change import ClusterView
+from gxsim.commands.changes.review.base.measurements import describe_cap_fix, find_load_caps
 from gxsim.commands.changes.review.findings import WARNING, Finding
 from gxsim.model.spec.suite import DATA_LOSS
 

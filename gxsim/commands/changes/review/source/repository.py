@@ -1,27 +1,44 @@
-"""Check out the merge base of a git repository into a temporary folder, and map inputs between the two trees.
+"""Check out the merge base of a git repository, map inputs between the two trees, and make the old one readable.
 
 The merge base is used rather than the tip of the branch, so that what others merged since causes no findings.
 """
 
+import json
 import os
+import re
 import shlex
 import shutil
 import subprocess
 import sys
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
 from difflib import SequenceMatcher
 from functools import cache
 from itertools import takewhile
 from operator import eq
 from pathlib import Path
 from tempfile import TemporaryDirectory
+from textwrap import shorten
 from typing import NamedTuple
 
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.files.files import KUSTOMIZATIONS, SUFFIXES, has_manifests
-from gxsim.loader.render.subcharts import CHART
+from gxsim.loader.render.placeholders import prominent_assumption
+from gxsim.loader.render.subcharts import (
+    CHART,
+    SUBCHARTS,
+    ChartDependency,
+    dependencies_file,
+    find_archives,
+    local_dependencies,
+    read_dependencies,
+    read_entries,
+    read_mapping,
+)
+from gxsim.loader.render.tools import MISSING_TOOL
+from gxsim.loader.render.unrendered import mask_urls
+from gxsim.model.base.notes import Note
 
 EMPTY_LIST = '{"apiVersion": "v1", "kind": "List", "items": []}'
 SUBMODULE = "160000 "  # file mode of a submodule in the index (gitformat-index)
@@ -29,6 +46,8 @@ SUBMODULE = "160000 "  # file mode of a submodule in the index (gitformat-index)
 MIN_LINE_SIMILARITY = 0.5  # share of equal lines; the default of git diff --find-renames
 MIN_WORD_SIMILARITY = 0.25  # share of equal words, for files with the same name
 _RENDERED = (*KUSTOMIZATIONS, CHART)
+MAX_SINGLE_ATTEMPTS = 8  # files tried singly per error; each attempt renders the old side
+MAX_NAMED = 5
 
 
 def repository_path(file: str) -> str | None:
@@ -360,3 +379,121 @@ def _widen_to_folders(before: Path, after: Path, *, name: Path, old: Path, new: 
             break
         before, after = before.parent, after.parent
     return before, after
+
+
+def resolve_dependencies(tree: BaseTree, files: Sequence[Path], ignored: Sequence[Path]) -> list[Note]:
+    """Edit the old copy of each chart among *files* so that it renders with the available dependency archives.
+
+    *ignored* are the git-ignored archives, which exist only in the working tree. Return notes on what is thus
+    unchecked.
+    """
+    notes = list[Note]()
+    for new in dict.fromkeys(file.parent for file in files if file.name == CHART):
+        old = tree.old_path(new)
+        if old and (old / CHART).is_file():
+            with suppress(ScenarioError):  # raised again when the chart is rendered
+                notes += _adapt_old_chart(tree, old, new, ignored)
+    return notes
+
+
+def _adapt_old_chart(tree: BaseTree, old: Path, new: Path, ignored: Sequence[Path]) -> Iterator[Note]:
+    """Edit the dependency list of the *old* chart so that it renders with the archives that are available."""
+    before, after, local = read_dependencies(old), read_dependencies(new), local_dependencies(old)
+    for name in {dependency.name for dependency in after} - {dependency.name for dependency in before}:
+        for file in (file for file in find_archives(new, name) if file in ignored):
+            (old / SUBCHARTS / file.name).unlink(missing_ok=True)  # Helm also renders unlisted archives
+    file, kept = dependencies_file(old), []
+    entries = read_entries(file)
+    for dependency, entry in zip(before, entries, strict=True):
+        subject = f"dependency {dependency.alias or dependency.name} of chart {tree.relative_name(str(new))}"
+        same_name = [other for other in after if other.name == dependency.name]
+        current = max(same_name, key=lambda other: other.alias == dependency.alias, default=None)
+        content = _dependency_content(old, dependency.name)
+        is_shared = bool(content) and content == _dependency_content(new, dependency.name)
+        if current and _origin(current) == _origin(dependency):
+            kept.append(entry)
+        elif not content and dependency not in local:
+            yield prominent_assumption(
+                subject, f"not checked: this clone lacks the old version {dependency.locked or dependency.version}"
+            )
+        elif is_shared and not current and dependency not in local:
+            kept.append(entry)
+            yield prominent_assumption(
+                subject, "removal not checked: the archive is still there; run helm dependency build"
+            )
+        elif is_shared and current and dependency not in local and current not in local_dependencies(new):
+            # Helm ignores the alias and condition if the version differs.
+            kept.append(entry | {"version": current.version})
+            origins = zip(_origin(dependency), _origin(current), strict=True)
+            change = next(f"{a or 'none'} to {b or 'none'}" for a, b in origins if a != b)
+            yield prominent_assumption(
+                subject, f"the change from {mask_urls(change)} is not checked: both sides use the current archive"
+            )
+        else:
+            kept.append(entry)
+    if kept != entries:
+        tree.write(file, json.dumps(read_mapping(file) | {"dependencies": kept}, default=str).encode())
+
+
+def _dependency_content(chart: Path, name: str) -> list[bytes]:
+    """Return the bytes that identify the dependency *name* in *chart*: its archives, or its unpacked Chart.yaml."""
+    unpacked = (file for file in sorted(chart.glob(f"{SUBCHARTS}/*/{CHART}")) if read_mapping(file).get("name") == name)
+    return [file.read_bytes() for file in (*find_archives(chart, name), *unpacked)]
+
+
+def _origin(dependency: ChartDependency) -> tuple[str, str, str]:
+    return dependency.version, dependency.locked, dependency.repository
+
+
+def repair_base(tree: BaseTree, files: Mapping[Path, Path], read_old: Callable[[], object]) -> list[Note]:
+    """Replace old *files* with their new versions until *read_old* raises no ScenarioError.
+
+    Returns a note that names the replaced files, or no note if that did not help.
+    """
+
+    def problem_now() -> str:
+        try:
+            read_old()
+        except ScenarioError as error:
+            return re.sub(r"\S*/gxsim-\w+/\w+/?", "", str(error))
+        return ""
+
+    def name_of(file: Path) -> str:
+        return file.relative_to(tree.folder).as_posix()
+
+    edited = {old: _content(new) for old, new in files.items() if _content(old) != _content(new)}
+    replaced, problem = list[Path](), problem_now()
+    first_problem = problem
+    while problem and edited and MISSING_TOOL not in problem:
+        ranks = {file: _suspicion(name_of(file), problem) for file in edited}
+        suspects = sorted(edited, key=ranks.__getitem__, reverse=True)
+        groups = [[file] for file in suspects[:MAX_SINGLE_ATTEMPTS]] + [
+            [file for file in suspects if any(ranks[file])],
+            suspects,
+        ]
+        for group in filter(None, groups):
+            before = {file: _content(file) for file in group}
+            for file in group:
+                tree.write(file, edited[file])
+            if (remaining_problem := problem_now()) != problem or group is suspects:
+                break
+            for file, content in before.items():
+                tree.write(file, content)
+        replaced, problem = replaced + group, remaining_problem
+        edited = {file: content for file, content in edited.items() if file not in group}
+    if problem or not replaced:
+        return []
+    names = ", ".join(map(name_of, replaced[:MAX_NAMED]))
+    if len(replaced) > MAX_NAMED:
+        names += f" and {len(replaced) - MAX_NAMED} more"
+    cause = shorten(re.split(r" Use --debug|; if a value", first_problem)[0], 200, placeholder=" …")  # drop the advice
+    return [prominent_assumption(names, f"not checked, because the old version cannot be read ({cause})")]
+
+
+def _suspicion(name: str, problem: str) -> tuple[bool, bool, bool]:
+    """Return whether the error *problem* mentions the file's path, its base name, and a folder that contains it."""
+    return name in problem, os.path.basename(name) in problem, name.startswith(problem.partition(":")[0] + "/")
+
+
+def _content(file: Path) -> bytes | None:
+    return file.read_bytes() if file.is_file() else None

@@ -23,23 +23,24 @@ from gxsim.commands.changes.review.source.changed_files import (
     account_for,
     build_change_test,
     compare_sides,
+    find_unused_values,
     is_touched,
+    notes_on_unused_values,
     without_accounted_templates,
 )
-from gxsim.commands.changes.review.source.chart_dependencies import resolve_dependencies
 from gxsim.commands.changes.review.source.drift import SnapshotDrift, align_redactions, reconcile_with_snapshot
 from gxsim.commands.changes.review.source.render_command import CommandOutput, RenderCommand, render_sides
 from gxsim.commands.changes.review.source.repository import (
     BaseTree,
     checkout_base,
     list_changed_files,
+    repair_base,
+    resolve_dependencies,
     share_ignored,
     with_inputs,
 )
 from gxsim.commands.changes.review.source.skipped_input import name_by_commit, name_skipped_by_commit
 from gxsim.commands.changes.review.source.source_lines import RenderedSources
-from gxsim.commands.changes.review.source.unreadable_base import repair_base
-from gxsim.commands.changes.review.source.unused_values import find_unused_values, notes_on_unused_values
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.apply.storage_classes import assume_platform_classes
 from gxsim.loader.case import Case

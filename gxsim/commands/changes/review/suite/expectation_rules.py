@@ -5,6 +5,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import Annotated
 
+from gxsim.analysis.base.assumed_load import find_assumed_load
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.capacity.copies.requested_increment import median_pod
 from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
@@ -20,11 +21,19 @@ from gxsim.analysis.targets.judge import Judge, Judgement, Status
 from gxsim.analysis.targets.suite import Suite, Target
 from gxsim.commands.changes.review.base.change import ClusterView, ReviewedChange
 from gxsim.commands.changes.review.base.failure_causes import NODE_TIMING_TOLERANCE_S, get_causes
-from gxsim.commands.changes.review.findings import ACCEPTED, CLUSTER, ERROR, EXPECTATION, Finding, TargetMiss
-from gxsim.commands.changes.review.suite.acceptance import create_judge
+from gxsim.commands.changes.review.findings import (
+    ACCEPTED,
+    CLUSTER,
+    ERROR,
+    EXPECTATION,
+    NOT_JUDGED,
+    WARNING,
+    Finding,
+    TargetMiss,
+)
+from gxsim.commands.changes.review.suite.acceptance import accept, create_judge
 from gxsim.commands.changes.review.suite.downtimes import NO_OUTAGE, Observation, is_bounded
 from gxsim.commands.changes.review.suite.expectations import ExpectationEvaluator, badness, rank_observations
-from gxsim.commands.changes.review.suite.objectives import objective_finding
 from gxsim.errors import raise_all
 from gxsim.model.base.model_options import CORRECT_GRAPH
 from gxsim.model.base.notes import NO_EFFECT, Note
@@ -35,6 +44,7 @@ from gxsim.model.spec.suite import SERVICE_METRICS, UNAVAILABLE, Disruption, is_
 from gxsim.simulation.dependencies.graph import SERVICE, service_vertex
 from gxsim.util.sentences import Sentence
 from gxsim.util.units import human_duration
+lazy from gxsim.analysis.latency.objectives import ObjectiveResult
 
 HOLDS, BROKEN, AS_BEFORE = "holds", "broken", "as before"
 NO_OBJECT, UNDECIDED = "no object", "undecided"
@@ -273,3 +283,35 @@ def _propose_fix(
         return ""
     excess_s = (judgement.downtime_s or math.inf) - judgement.target.limit_s
     return propose_for_target(details.cause, side.state, side.placed.case.model, excess_s)
+
+
+def objective_finding(side: ClusterView, result: ObjectiveResult) -> Finding:
+    """Build the finding that an objective is not met on *side*. A close call is no error."""
+    objective, cause = result.objective, result.cause
+    is_undecided = result.status is Status.UNDECIDED
+    statement = f"{objective.text} {'is undecided' if is_undecided else 'fails'}"
+    fix: Proposal | str = side.propose_fix(cause) if cause else ""
+    if result.lost_steps:
+        fix = f"Run {result.lost_steps[0]} on several nodes, or accept its outage with an exception for node-loss"
+    elif result.is_close_call:
+        fix = "Leave more margin between the value and its objective"
+    elif is_undecided and objective.ambiguity:
+        fix = "Write the bound with a percent sign"
+    elif is_undecided:
+        fix = "Add the input that the objective needs, or an exception"
+    finding = Finding(
+        object=result.name,
+        rule=NOT_JUDGED if result.is_close_call else EXPECTATION,
+        severity=WARNING if result.is_close_call else ERROR,
+        after=result.value_text,
+        message=f"{statement}: {result.describe()}",
+        summary=f"objective {statement}: {result.why_unknown or result.describe()}",
+        effect=max(result.verdict, Verdict.UNKNOWN),
+        fix=fix,
+        workloads=(cause.workload.full_key,) if cause and cause.workload else (),
+        target_namespace="",
+        failure=Disruption(objective.failure) if objective.failure else None,
+        miss=None if result.is_close_call else TargetMiss(),
+        assumption=None if result.lost_steps else find_assumed_load(side.placed.case.model).requests,
+    )
+    return accept(finding, result.exception) if result.exception else finding

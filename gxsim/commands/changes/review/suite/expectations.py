@@ -9,17 +9,17 @@ from gxsim.analysis.capacity.copies.quality import PlacementQuality, measure_qua
 from gxsim.analysis.fit.sampling import MAX_NODE_SETS
 from gxsim.analysis.placement.increments import PodIncrement
 from gxsim.analysis.placement.reserves import measure_reserves, name_reserve_object
-from gxsim.analysis.targets.judge import Judge
+from gxsim.analysis.targets.judge import Judge, Status
 from gxsim.commands.changes.review.base.change import ClusterView
 from gxsim.commands.changes.review.findings import CLUSTER, Key
 from gxsim.commands.changes.review.suite.downtimes import NO_OUTAGE, Downtimes, Observation
-from gxsim.commands.changes.review.suite.objectives import observe_objective
 from gxsim.commands.failures.survive.score import Score, compute_score, format_score
 from gxsim.loader.files.fields import suggest_name
 from gxsim.loader.node_pools.membership import find_pools
 from gxsim.model.spec.expectation import Expectation
 from gxsim.model.spec.suite import (
     ALL_PATHS,
+    ANSWERED,
     POOL_METRICS,
     SCORE,
     SERVICE_METRICS,
@@ -33,7 +33,7 @@ from gxsim.model.spec.suite import (
 from gxsim.simulation.dependencies.graph import service_vertex
 from gxsim.simulation.dependencies.quorum_stores import quorum_tolerance
 from gxsim.util.units import counted, listed
-lazy from gxsim.analysis.latency.objectives import ObjectiveMeter
+lazy from gxsim.analysis.latency.objectives import ObjectiveMeter, ObjectiveResult
 
 NamedObservation = tuple[str, Observation]
 
@@ -186,3 +186,12 @@ class ExpectationEvaluator:
 
     def _workloads(self, service: str) -> tuple[Key, ...]:
         return tuple(self.side.classifier.graph.backends.get(service_vertex(service), ()))
+
+
+def observe_objective(result: ObjectiveResult) -> Observation:
+    """Return *result* with a value that satisfies its objective only if that is surely met."""
+    objective = result.objective
+    value = -math.inf if objective.measure == ANSWERED else math.inf
+    if result.estimate and (result.status is Status.MET or not objective.holds(result.estimate.value)):
+        value = result.estimate.value
+    return Observation(value, result.describe(), is_known=result.status is not Status.UNDECIDED, objective=result)

@@ -4,7 +4,7 @@ import pytest
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.commands.changes.check.rules.report_rules import STALLED
+from gxsim.commands.changes.check.rules.condition_rules import STALLED
 from tests.support import builders as k8s
 from tests.support.cases.recorded import HOUR_S, ago, condition, list_problems, save, served, write
 

@@ -11,7 +11,7 @@ from gxsim.analysis.gaps.assumed_cluster import on_assumed_nodes
 from gxsim.analysis.placement.place import place_case
 from gxsim.analysis.remediation.fixes import ObjectionCode
 from gxsim.cli import app
-from gxsim.commands.changes.diff.rules.rollout_scale import is_multi_attach
+from gxsim.commands.changes.diff.rules.unready_pods import is_multi_attach
 from gxsim.errors import ScenarioError
 from gxsim.model.k8s.node import HOSTNAME
 from gxsim.model.k8s.volume_drivers import LOCAL_PATH, ZONE

@@ -6,9 +6,9 @@ import pytest
 
 import gxsim
 from gxsim.analysis.targets.suite import resolve_suite
+from gxsim.commands.changes.diff.rules.edit_reach import read_cluster
 from gxsim.commands.changes.diff.suite import target_changes
 from gxsim.commands.changes.review.base.change import ClusterView
-from gxsim.commands.changes.review.base.derived_input import read_cluster
 from gxsim.commands.failures.survive.assess import AssessOptions, assess
 from tests.support import builders as b
 from tests.support.seeded_edits import Shop

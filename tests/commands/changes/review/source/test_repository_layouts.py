@@ -5,8 +5,13 @@ from pathlib import Path
 
 import pytest
 
-from gxsim.commands.changes.review.source.chart_dependencies import resolve_dependencies
-from gxsim.commands.changes.review.source.repository import checkout_base, find_origins, share_ignored, with_inputs
+from gxsim.commands.changes.review.source.repository import (
+    checkout_base,
+    find_origins,
+    resolve_dependencies,
+    share_ignored,
+    with_inputs,
+)
 from gxsim.loader.files.reader import read_documents
 from gxsim.loader.render.helm_capabilities import HelmCapabilities, detect_kube_version, find_tested_apis
 from gxsim.loader.render.rendering import render_all, to_render_folder
