@@ -29,8 +29,13 @@ from gxsim.commands.changes.diff.finding_order import (
     order_findings,
 )
 from gxsim.commands.changes.diff.result import DiffResult
-from gxsim.commands.changes.review.base.edits import MINOR_FIELDS, ObjectEdits
-from gxsim.commands.changes.review.base.object_changes import SENSITIVE_FIELDS, ObjectChange, is_public_kind
+from gxsim.commands.changes.review.base.edits import (
+    MINOR_FIELDS,
+    SENSITIVE_FIELDS,
+    ObjectChange,
+    ObjectEdits,
+    is_public_kind,
+)
 from gxsim.commands.changes.review.findings import (
     ERROR,
     INFO,

@@ -23,8 +23,7 @@ from gxsim.commands.changes.diff.rules.connection_table import (
 from gxsim.commands.changes.diff.rules.measured import (
     MemoryCut,
 )
-from gxsim.commands.changes.review.base.edits import ObjectEdits
-from gxsim.commands.changes.review.base.object_changes import ObjectChange
+from gxsim.commands.changes.review.base.edits import ObjectChange, ObjectEdits
 from gxsim.commands.changes.review.findings import (
     ERROR,
     FINDINGS,

@@ -53,7 +53,7 @@ class Rule(NamedTuple):
 
     description: str
     fix: str
-    commands: tuple[str, ...]
+    commands: tuple[str, ...] = (CHECK, DIFF)
     error: str = ""
     warning: str = ""
 
@@ -63,7 +63,6 @@ CATALOGUE = {
     "refused": Rule(
         "The API server rejects an object or an update",
         "Correct the manifest of {name}",
-        commands=(CHECK, DIFF),
         error="A manifest or update is invalid, its apiVersion is no longer served, or (in diff) Flux, Argo CD "
         "or an operator rejects it.",
         warning="A field or apiVersion is unknown, or a removed apiVersion is already in use and the Kubernetes "
@@ -73,7 +72,6 @@ CATALOGUE = {
     "no-endpoint": Rule(
         "A Service or route has no ready endpoint, permanently or during a rollout",
         "Check the selector, ports and pods behind {name}",
-        commands=(CHECK, DIFF),
         error="A Service is down, a rollout gets downtime or passes one minute of it, or a route or a dependency "
         "points at a Service or port that does not exist.",
         warning="The pods are starting or scaled to zero, a rollout's downtime grows less than that or replaces a "
@@ -96,21 +94,18 @@ CATALOGUE = {
     "connection": Rule(
         "A NetworkPolicy denies required traffic, such as a dependency, DNS or a scrape",
         "Add a NetworkPolicy rule that allows the denied traffic of {name}",
-        commands=(CHECK, DIFF),
         error="A declared dependency, a request path, required DNS, a quorum or ingress traffic is denied.",
         warning="The denied traffic is inferred, optional or telemetry, or only some pods are affected.",
     ),
     "separate-databases": Rule(
         "A Service balances across databases that do not share their data",
         "Point {name} at one database, or set up replication",
-        commands=(CHECK, DIFF),
         error="The Model declares the databases, without replicas.",
         warning="Only the manifests suggest that the databases do not replicate.",
     ),
     "not-ready": Rule(
         "Pods stay Pending, are rejected or do not become Ready",
         "Check the events and logs of {name}",
-        commands=(CHECK, DIFF),
         error="Pods crash, cannot start, stay Pending, are rejected or get the data of another major version. A "
         "gang does not fit at once, or a rollout or release certainly stalls.",
         warning="The pods may only be waiting (a Job, a scheduling gate, a node autoscaler), need an object "
@@ -120,7 +115,6 @@ CATALOGUE = {
     "overload": Rule(
         "A workload needs more CPU, memory, workers or connections than it can get, or a ledger is saturated",
         Remedy.CPU_LIMIT.action,
-        commands=(CHECK, DIFF),
         error="The change overloads a workload, or makes its overload worse.",
         warning="The overload ends with the rollout, needs a node or zone failure, or may be prevented by an HPA on "
         "a metric other than CPU, or by processes whose number is unknown.",
@@ -134,7 +128,6 @@ CATALOGUE = {
     CONDITION: Rule(
         "An HPA cannot scale, or the status of an object reports trouble",
         "Read the status and events of {name} with kubectl describe",
-        commands=(CHECK, DIFF),
         error="In check, a ClusterOperator is Degraded or not Available, an APIService is not Available, or a workload "
         "reports an outage or a stalled rollout whose cause no other rule finds.",
         warning="A container lacks the request that its HPA needs. In diff, also if a workload gets a second HPA, or "
@@ -151,7 +144,6 @@ CATALOGUE = {
     "memory-limit": Rule(
         "Measured memory is near the limit",
         "Raise the memory limit of {name}, or find the leak",
-        commands=(CHECK, DIFF),
         error="The change lowers a memory limit below the measured peak.",
         warning="A container or pod uses at least 90% of its memory limit, or the usage lacks a container whose limit "
         "is lowered.",
@@ -171,7 +163,6 @@ CATALOGUE = {
     "volume-space": Rule(
         "Longhorn's disks have no space for a new or larger volume",
         "Request less storage for {name}, or add disks to Longhorn",
-        commands=(CHECK, DIFF),
         error="No replica of a new volume fits on a disk, so its pod never starts. Also if only some fit and Longhorn "
         "may not create degraded volumes, or (in diff) if Longhorn rejects a resize.",
         warning="Only some replicas of a new volume fit, so it starts degraded.",
@@ -185,14 +176,12 @@ CATALOGUE = {
     "hpa-at-max": Rule(
         "An HPA is held at maxReplicas, so more load adds no pods",
         "Raise maxReplicas in the HPA of {name}",
-        commands=(CHECK, DIFF),
         warning="A workload runs at a maxReplicas above minReplicas and above 1, unless the HPA's status says that it "
         "is not limited. Measured memory or CPU drives it there, or the load or growth that you ask about does.",
     ),
     "restart": Rule(
         "A running pod could not be recreated because of admission, scheduling, a volume or the kubelet",
         "Fix what blocks new pods of {name} before the next restart",
-        commands=(CHECK, DIFF),
         error="A replacement pod would be rejected, stay Pending or fail to start (diff checks only images).",
         warning="The pod has no controller, its replacement might not start as before, or a new cordon or taint leaves "
         "its replacement no node.",
@@ -200,7 +189,6 @@ CATALOGUE = {
     STARTUP_CYCLE: Rule(
         "Pods need each other to start, through a webhook, a registry, the CNI, a mesh, a dependency or OrderedReady",
         "Remove one of the needs that keep {name} from starting",
-        commands=(CHECK, DIFF),
         error="In diff, the change introduces the cycle.",
         warning="In check, any such cycle. In diff, a new OrderedReady deadlock. Under OrderedReady, a store that "
         "elects a leader also counts if its readiness probe is not recognised.",
@@ -208,7 +196,6 @@ CATALOGUE = {
     "escalation": Rule(
         "A compromised pod can escalate to cluster-admin",
         "Remove a step of the path from {name} to cluster-admin",
-        commands=(CHECK, DIFF),
         error="A workload has a path to cluster-admin (in diff, a new one).",
         warning="In diff without nodes, the new path depends on which pods share a node.",
     ),
@@ -224,7 +211,6 @@ CATALOGUE = {
     DATA_LOSS: Rule(
         "A failure, a rollout or a directory outside its volume leaves a datastore without its data",
         "Back up {name}, then keep its data on a PVC or replicate it",
-        commands=(CHECK, DIFF),
         error="The rollout itself erases the data, or it follows a failure and a Suite or --max-downtime sets "
         "recovery targets.",
         warning="Any other such loss. In diff, a failure counts only if the loss is new.",
@@ -232,7 +218,6 @@ CATALOGUE = {
     "node-loss": Rule(
         "A node failure takes down a Service, a workload, a quorum or the control plane",
         SEE_SURVIVE,
-        commands=(CHECK, DIFF),
         error="In diff, a node failure causes a new or longer outage.",
         warning="In check, any such outage; in diff, one of a new workload or one that another placement avoids. "
         "Also pods that run out of memory or hang, and Jobs that fail.",
@@ -255,7 +240,6 @@ CATALOGUE = {
     PEAK: Rule(
         "At its HPA's maximum or its CronJob's next run, a workload preempts other pods or does not fit",
         "Add capacity for the peak of {name}, or lower that peak",
-        commands=(CHECK, DIFF),
         error="The preemption takes a Service down (in diff, newly).",
         warning="In diff, pods stay Pending and no node is added, at a peak that fitted before or that an edit of the "
         "workload or its autoscaler makes worse. check lists such peaks as information.",
@@ -269,7 +253,6 @@ CATALOGUE = {
     "drain": Rule(
         "A drain is blocked, or causes an outage or data loss",
         "Run gxsim drain for the fixes that let {name} be drained",
-        commands=(CHECK, DIFF),
         error="A PDB allows no eviction, or the drain of a removed node is blocked or causes an outage or data loss.",
         warning="A PDB blocks drains only at times, the drain of a removed node causes a lesser disruption, or (in "
         "check) a pool's next AMI, node expiry or upgrade takes down a replicated workload.",
@@ -277,14 +260,12 @@ CATALOGUE = {
     UNRENDERED: Rule(
         "A chart, HelmRelease, Kustomization or Application could not be rendered, so its pods are unknown",
         "Run with --fetch-charts, or accept the gap with --allow-unrendered",
-        commands=(CHECK, DIFF),
         error="In diff, the release is changed or may read a changed file; in check, such releases outnumber the "
         "workloads. The exit code is 2.",
     ),
     NOT_JUDGED: Rule(
         "The effect is unknown because variables are unset, the workload runs no pod, or its pod may fit no node",
         "Add the nodes, volumes or variables that {name} needs to the input",
-        commands=(CHECK, DIFF),
         error="A recovery target becomes undecided because of a gap or a failure that cannot be simulated (diff).",
         warning="A manifest needs --set-var (check), or an edited workload runs no pod before or after the change "
         "(diff). In diff without nodes, a pod outgrows both a small node and every old pod under its node selector.",
@@ -298,7 +279,6 @@ CATALOGUE = {
     "open-grant": Rule(
         "A role is bound to all users, all ServiceAccounts or a default ServiceAccount",
         "Bind the role to a dedicated ServiceAccount instead of {name}",
-        commands=(CHECK, DIFF),
         error="All users or all ServiceAccounts get a risky permission.",
         warning="Any other role is bound to them, to all ServiceAccounts of a namespace or to a default "
         "ServiceAccount.",
@@ -306,7 +286,6 @@ CATALOGUE = {
     "power": Rule(
         "A ServiceAccount, user or group has risky RBAC permissions",
         "Remove the RBAC permissions that {name} does not need",
-        commands=(CHECK, DIFF),
         error="A ServiceAccount is cluster-admin.",
         warning="A subject has any other risky permission, or a workload newly mounts the token of such a "
         "ServiceAccount.",
@@ -349,7 +328,6 @@ CATALOGUE = {
     "pinned": Rule(
         "Selectors, taints, requests or a volume restrict a workload to one zone, one node or none",
         FROM_CAUSE,
-        commands=(CHECK, DIFF),
         error="No node fits the pods of a CronJob, or a change leaves a workload one zone, one node or none.",
         warning="A workload is already pinned to one node, a node autoscaler may help a CronJob, or a DaemonSet "
         "leaves some nodes.",
@@ -357,7 +335,6 @@ CATALOGUE = {
     "quota": Rule(
         "A ResourceQuota or LimitRange rejects replicas, surge pods or replacement pods",
         "Raise the quota or limit, or lower the requests of {name}",
-        commands=(CHECK, DIFF),
         error="Replicas, replacement pods or the pods of a Job are rejected, a rollout or run stalls, or an edited "
         "limit rejects surge pods.",
         warning="A rollout cannot fully surge, retained history will block a later rollout or run, an HPA "
@@ -366,7 +343,6 @@ CATALOGUE = {
     "pod-security": Rule(
         "Pods violate a Pod Security Standard, or a namespace lowers its level",
         "Change the pod spec of {name} to meet the Pod Security Standard",
-        commands=(CHECK, DIFF),
         error="The namespace enforces a level that rejects new pods.",
         warning="Pods violate baseline where it is not enforced; in diff also a warn or audit level, or a level "
         "is lowered.",
@@ -374,7 +350,6 @@ CATALOGUE = {
     "strategy": Rule(
         "The next rollout takes down more pods at once, or stalls because its surge pod cannot start",
         FROM_CAUSE,
-        commands=(CHECK, DIFF),
         error="After a change, a rollout that did not stall may take all pods down at once, or an edit of the "
         "workload or the nodes stalls it.",
         warning="A rollout may take more pods down at once, or its surge pod cannot start for any other reason. For a "
@@ -383,7 +358,6 @@ CATALOGUE = {
     "priority": Rule(
         "Pods have a lower priority",
         "Keep the previous PriorityClass of {name}",
-        commands=(CHECK, DIFF),
         error="A change lowers the priority, removes the PriorityClass, or replaces a positive priority with an "
         "unknown class.",
         warning="The input lacks a PriorityClass that pods name or named before.",
@@ -391,7 +365,6 @@ CATALOGUE = {
     "probe": Rule(
         "A probe is removed, cannot run or detects failures later",
         "Restore a working probe in {name}",
-        commands=(CHECK, DIFF),
         error="A probe is removed, a liveness probe names a port that its container lacks, or a probe kills pods "
         "before the start time that the snapshot shows.",
         warning="A readiness or liveness probe detects a failure later than before, or leaves little margin over that "
@@ -420,7 +393,6 @@ CATALOGUE = {
     SELECTOR: Rule(
         "A selector or port of a Service, PDB, NetworkPolicy, monitor or affinity rule matches nothing or too much",
         "Correct the selector of {name}",
-        commands=(CHECK, DIFF),
         error="In check, a selector or named port misses its intended target, which breaks traffic, protection "
         "or monitoring.",
         warning="A selector matches nothing or too much, with no known damage (in diff, it newly matches nothing).",
@@ -472,7 +444,6 @@ CATALOGUE = {
     "capacity": Rule(
         "Requests grow, or pods stay Pending with one node down (N-1)",
         FROM_CAUSE,
-        commands=(CHECK, DIFF),
         warning="The pods of a failed node lack capacity, or a topology spread blocks them. In diff, more of them stay "
         "Pending than before, or total requests grow.",
     ),

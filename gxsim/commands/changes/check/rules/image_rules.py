@@ -1,7 +1,6 @@
 """Report pods whose image cannot be pulled, because no registry has it or its pull policy is Never.
 
-Such a change replaces no pod, so the rollout does not reveal it. The image rule of ``check`` runs on both sides
-instead.
+A change of the Model or the nodes replaces no pod, so ``diff`` runs the rule of ``check`` on both sides.
 """
 
 from collections import defaultdict
@@ -105,10 +104,10 @@ def lost_image_findings(change: ReviewedChange, known: Sequence[Finding]) -> Ite
     reported = find_unready_workloads(known)
     if errors := [finding for finding in _image_errors(sides.new, change) if reported.isdisjoint(finding.workloads)]:
         before = {finding.workloads for finding in _image_errors(sides.old, change)}
-        yield from (_located(finding, change) for finding in errors if finding.workloads not in before)
+        yield from (_locate_in_change(finding, change) for finding in errors if finding.workloads not in before)
 
 
-def _located(finding: Finding, change: ReviewedChange) -> Finding:
+def _locate_in_change(finding: Finding, change: ReviewedChange) -> Finding:
     """Locate *finding* at its workload's containers, naming the file as other ``diff`` findings do."""
     for document in reversed(change.sides.new.objects):
         if document.identity and document.identity[1:] == finding.cause:

@@ -3,17 +3,20 @@
 The evaluator says what the failure of a node or zone takes down. ``SinglePoints`` says which smallest part is to blame.
 """
 
+from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Annotated
 
 from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.outage.damage import Damage
-from gxsim.analysis.outage.effects import Effect
+from gxsim.analysis.outage.effects import CriticalDomain, Effect
 from gxsim.analysis.outage.impact import HOST, Impact, ImpactClass
 from gxsim.analysis.remediation.causes import find_too_few_pods
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.propose import propose_control_plane
 from gxsim.analysis.runs.failures import FailureKey, FailureKind
+from gxsim.analysis.targets.judge import Judge, disruption_of
+from gxsim.analysis.targets.quorum_warnings import RULE, find_quorum_warnings
 from gxsim.commands.changes.review.base.inspection import Inspection
 from gxsim.commands.changes.review.findings import ERROR, SEE_SURVIVE, WARNING, Finding, Key
 from gxsim.kube.state.columns import ORIGIN_SCHEDULER
@@ -46,7 +49,6 @@ from gxsim.simulation.dependencies.single_points import SinglePoint, SinglePoint
 from gxsim.simulation.dependencies.workloads import BATCH_KINDS, POD
 from gxsim.util.units import counted, listed
 
-RULE = "single-point"
 # What can go down besides Services and workloads, in the order in which messages name it.
 NOUNS = {CONTROL_PLANE.kind: "", GROUP: "the quorum of", DNS.kind: "", PATH: "path", CHANNEL: "channel"}
 NOUNS |= {ENTRY: "requests from", WEBHOOK: "webhook"}
@@ -459,3 +461,35 @@ def _depends_on_simulated_placement(inspection: Inspection, point: SinglePoint) 
     placed = (state.pod_origin[pod] == ORIGIN_SCHEDULER for pods in subjects for pod in pods)
     has_node_members = any(vertex.kind == GROUP and vertex not in points.members for vertex in point.hit)
     return point.lost.kind in (NODE, ZONE) and not has_node_members and any(placed)
+
+
+def quorum_domain_findings(inspection: Inspection, judge: Judge, others: Sequence[Finding]) -> Iterator[Finding]:
+    """Yield one warning per consensus group, leaving out the zones that the findings *others* already blame."""
+    zonal = (finding for finding in others if finding.failure is Disruption.ZONE)
+    reported = {impact.vertex for finding in zonal for impact in finding.impacts}
+    by_group = defaultdict[Vertex, list[CriticalDomain]](list)
+    for warning in find_quorum_warnings(inspection.sweep, judge):
+        domain = warning.payload_as(CriticalDomain)
+        if domain.failure.kind is not FailureKind.ZONE or warning.vertex not in reported:
+            by_group[warning.vertex].append(domain)
+    for group, domains in by_group.items():
+        yield _quorum_domain_finding(inspection, group, domains)
+
+
+def _quorum_domain_finding(inspection: Inspection, group: Vertex, domains: Sequence[CriticalDomain]) -> Finding:
+    failure, left, members = domains[0]
+    labels = " or ".join(domain.failure.key.label for domain in domains)
+    finding = Finding(
+        object=group.key,
+        rule=RULE,
+        severity=WARNING,
+        after="loses quorum",
+        message=f"losing {labels} breaks its quorum ({left} of {members} members left)",
+        summary=f"losing {failure.key.label} breaks quorum of {group.key}",
+        problem=f"losing {failure.key.label} breaks quorum",
+        fix=f"Spread the members of {group.key} evenly across at least three {failure.kind}s",
+        failure=disruption_of(failure.kind),
+    )
+    intrinsic = inspection.sweep.baseline.intrinsic
+    parts = [*(intrinsic.pod_workloads[pod] for pod in intrinsic.pods(group)), *intrinsic.nodes(group)]
+    return inspection.with_location(finding, map(ObjectField, parts))

@@ -11,7 +11,7 @@ from gxsim.commands.changes.diff.finding_order import FAILURE_RULES, PRICE_RULES
 from gxsim.commands.changes.diff.report.changes_table import describe_downtime, name_field
 from gxsim.commands.changes.diff.result import DiffResult
 from gxsim.commands.changes.diff.rules.unready_pods import STALLS
-from gxsim.commands.changes.review.base.object_changes import ChangeType, ObjectChange
+from gxsim.commands.changes.review.base.edits import ChangeType, ObjectChange
 from gxsim.commands.changes.review.finding_stakes import DRAIN_RULE
 from gxsim.commands.changes.review.findings import Finding, Key
 from gxsim.commands.changes.review.report.finding_risks import finding_risk

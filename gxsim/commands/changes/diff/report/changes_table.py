@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from gxsim.commands.changes.diff.finding_order import order_by_cause, order_findings
 from gxsim.commands.changes.diff.result import DiffResult
-from gxsim.commands.changes.review.base.object_changes import ChangeType, FieldChange, ObjectChange
+from gxsim.commands.changes.review.base.edits import ChangeType, FieldChange, ObjectChange
 from gxsim.commands.changes.review.findings import (
     ACCEPTED,
     CLUSTER,

@@ -8,7 +8,7 @@ from itertools import islice
 from math import inf
 from typing import Any
 
-from gxsim.analysis.base.fix_table import Fix, list_fixes, select_fixes
+from gxsim.analysis.base.fix_table import list_fixes, select_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.inputs.input_summary import InputSummary
 from gxsim.commands.changes.diff.finding_order import ANY_RESTART, find_lead, is_outage
@@ -23,7 +23,7 @@ from gxsim.commands.changes.diff.report.unchanged import NO_EFFECT
 from gxsim.commands.changes.diff.result import DiffResult
 from gxsim.commands.changes.diff.rules.connection_table import CLOSES, OPENS
 from gxsim.commands.changes.diff.rules.removal import RECREATED
-from gxsim.commands.changes.review.base.object_changes import ChangeType
+from gxsim.commands.changes.review.base.edits import ChangeType
 from gxsim.commands.changes.review.findings import (
     ACCEPTED,
     ERROR,
@@ -138,10 +138,11 @@ def _build_foot(review: DiffResult, scoped: DiffResult, drift: dict[str, list[st
     """Say what was simulated, and what was not. For the arguments, see ``_document``."""
     has_own_rollout = not _is_rollout_reported(scoped)
     effects = list(_describe_rollout_effects(scoped)) if has_own_rollout else []
+    restart_fixes = select_fixes(list_fixes(scoped.fixes), [ANY_RESTART]) if scoped.downtime_fixes else ()
     findings = [
         *_describe_other_namespaces(review, scoped),
         *effects,
-        *(Detail("To avoid the downtime: ", fix.text) for fix in _list_restart_fixes(scoped)[:1]),
+        *(Detail("To avoid the downtime: ", fix.text) for fix in restart_fixes[:1]),
         *describe_drift(scoped.drifted_nodes),
         *describe_pool_response(None, scoped.pool_refusals),
         *_describe_expectations(review, AS_BEFORE, "Before this change, the cluster already missed {}."),
@@ -161,10 +162,6 @@ def _build_foot(review: DiffResult, scoped: DiffResult, drift: dict[str, list[st
         assumed.append(f"The old manifests are applied, although the snapshot differs in {listed(drifted, 2)}.")
     gaps = list(_list_gaps(review, scoped))
     return Foot(findings=findings, checked=list(filter(None, checked)), assumed=assumed, not_checked=gaps)
-
-
-def _list_restart_fixes(review: DiffResult) -> Sequence[Fix]:
-    return select_fixes(list_fixes(review.fixes), [ANY_RESTART]) if review.downtime_fixes else ()
 
 
 def _document(review: DiffResult, scoped: DiffResult, drift: dict[str, list[str]]) -> dict[str, Any]:

@@ -8,5 +8,5 @@ This package decides:
   ``edit_reach``.
 - Can a change affect a request path? ``can_affect_paths`` in ``latency``.
 - Does a hook get what it needs in time? ``hook_findings`` in ``hooks``.
-- Is a rollout worse than before? ``RolloutClass`` in ``rollout_scale``.
+- Is a rollout worse than before? ``RolloutClass`` in ``rollout``.
 """

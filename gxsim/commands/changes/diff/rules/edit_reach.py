@@ -1,8 +1,12 @@
 """Prove that an edit leaves all failures as they were, or at least that of one node.
 
-The proof covers edits to applications, which act on other workloads only through the dependency graph and through the
-nodes that their pods occupy. It reads the clusters that ``survive`` assesses, whose placement may differ from that of
-the ``ReviewedChange``.
+``has_same_evaluator_input`` decides whether ``survive`` would read the same on both sides. Every edit counts, unless it
+is to a value that the evaluator sees only through a reader. Then the reader's results are compared instead. That holds
+for the tag of an image, and for the variables of a program that gxsim does not know.
+
+``EditReach`` covers edits to applications, which act on other workloads only through the dependency graph and through
+the nodes that their pods occupy. It reads the clusters that ``survive`` assesses, whose placement may differ from that
+of the ``ReviewedChange``.
 
 A failure is unaffected if all of this holds:
 
@@ -10,9 +14,6 @@ A failure is unaffected if all of this holds:
 - The failure harms no such workload on the dependency graph, nor anything that depends on one.
 - Screening is conclusive, and every displaced pod fits, also beside the pods that CronJobs and HPAs may add.
 - No outage waits for a pod whose start depends on its new node, because of a volume, a cached image or a full disk.
-
-Every edit counts, unless it is to a value that the evaluator sees only through a reader. Then the reader's results are
-compared instead. That holds for the tag of an image, and for the variables of a program that gxsim does not know.
 """
 
 from collections import Counter, defaultdict

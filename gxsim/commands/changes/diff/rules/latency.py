@@ -6,7 +6,7 @@ change adds or edits is always simulated.
 
 import math
 from collections.abc import Collection, Iterator, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 
 import numpy as np
 
@@ -17,8 +17,8 @@ from gxsim.analysis.targets.exceptions import ExceptionTracker
 from gxsim.analysis.targets.judge import Status
 from gxsim.analysis.targets.suite import Suite
 from gxsim.commands.changes.diff.rules.workload import WorkloadChange
+from gxsim.commands.changes.findings import ACCEPTED, ERROR, LATENCY, WARNING, Finding, Key
 from gxsim.commands.changes.review.base.change import ClusterView, ReviewedChange
-from gxsim.commands.changes.review.findings import ACCEPTED, ERROR, LATENCY, WARNING, Finding, Key
 from gxsim.commands.changes.review.suite.expectation_rules import (
     AS_BEFORE,
     BROKEN,
@@ -41,21 +41,13 @@ BUSY_NODE_SHARE = 0.5  # assumed: while other pods leave this much of a node's C
 VERDICTS = {Status.MET: HOLDS, Status.ACCEPTED: ACCEPTED, Status.UNDECIDED: UNDECIDED, Status.VIOLATED: BROKEN}
 
 
-@dataclass(frozen=True, slots=True)
-class LatencyReview:
-    """The ``findings`` on latency, and the ``rows`` of the objectives for the table ``expected``."""
-
-    findings: list[Finding] = field(default_factory=list)
-    rows: list[ExpectedRow] = field(default_factory=list)
-
-
 def review_latency(
     change: ReviewedChange, suite: Suite, old_suite: Suite, exceptions: ExceptionTracker, known: Sequence[Finding]
-) -> LatencyReview:
+) -> tuple[list[Finding], list[ExpectedRow]]:
     """Judge the objectives of *suite* on both sides of *change*, and warn if latency that none bounds rises by half.
 
     If the change cannot affect a path, only the objectives that *old_suite* lacks are simulated. No rise is sought if
-    *known* has an overload or outage.
+    *known* has an overload or outage. Returns the findings, and the rows of the objectives for the table ``expected``.
     """
     objectives = suite.objectives
     is_broken = any(finding.severity == ERROR and finding.effect >= Verdict.DEGRADED for finding in known)
@@ -63,23 +55,23 @@ def review_latency(
     if (objectives or unbounded) and not can_affect_paths(change):
         unchanged = {objective.text for objective in old_suite.objectives}
         objectives, unbounded = tuple(objective for objective in objectives if objective.text not in unchanged), []
-    review = LatencyReview()
     if not (objectives or unbounded):
-        return review
+        return [], []
+    findings, rows = list[Finding](), list[ExpectedRow]()
     old, new = _create_meters(change, exceptions)
     for objective in objectives:
         after = new.judge(objective)
         before = old.judge(objective)
         verdict = VERDICTS[after.status]
         if after.status is not Status.MET and _is_to_blame(before, after):
-            review.findings.append(_compared_finding(change.new, before, after))
+            findings.append(_compared_finding(change.new, before, after))
         elif after.status is Status.VIOLATED:
             verdict = AS_BEFORE
         observed = f"{after.describe()} (was {before.value_text})" if before.estimate else after.describe()
-        review.rows.append(ExpectedRow(objective.text, verdict, after.name, observed))
+        rows.append(ExpectedRow(objective.text, verdict, after.name, observed))
     if rise := next(_find_rises(old, new, unbounded), None):
-        review.findings.append(_rise_finding(change.new, new, *rise))
-    return review
+        findings.append(_rise_finding(change.new, new, *rise))
+    return findings, rows
 
 
 def can_affect_paths(change: ReviewedChange) -> bool:

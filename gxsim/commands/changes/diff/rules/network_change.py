@@ -136,10 +136,6 @@ class ConnectionChange(NamedTuple):
     ports: PortSet
     is_certain: bool
 
-    def cause(self, sides: NetworkChange) -> EditLocation:
-        """Return the edit responsible for the first source and target."""
-        return sides.find_cause(self.sources[0], self.targets[0], self.ports, opens=self.opens)
-
 
 def common_workloads(sides: NetworkChange) -> list[ConnectionPeer]:
     """List the workloads of the new side that also exist on the old side."""
@@ -207,7 +203,9 @@ def changes_table(sides: NetworkChange, blocks: Sequence[ConnectionChange]) -> T
 
     def rows(blocks: Iterable[ConnectionChange]) -> Iterator[ConnectionChangeRow]:
         for number, block in enumerate(blocks):
-            key, location = block.cause(sides) if number < MAX_CAUSES else EditLocation()
+            key, location = EditLocation()
+            if number < MAX_CAUSES:
+                key, location = sides.find_cause(block.sources[0], block.targets[0], block.ports, opens=block.opens)
             yield ConnectionChangeRow(
                 change=OPENS if block.opens else CLOSES,
                 from_=Joined(tuple(names.abbreviate(block.sources))),

@@ -1,7 +1,7 @@
 """Report later rollouts that would stall for lack of a node, or that stop a Service of a new workload.
 
-Their first rollout replaces no pod, so the simulation cannot show this. ``surge``, ``unready_pods`` and
-``pdbs_and_quotas`` report the next rollouts that stall.
+The first rollout of a new workload replaces no pod, so the simulation cannot show its downtime. ``unready_pods`` and
+``pdbs_and_quotas`` report the next rollouts that stall on a volume or a quota.
 """
 
 from collections.abc import Iterator

@@ -112,10 +112,13 @@ def _lowered_level_findings(
         before, after = old.standard(namespace, mode), new.standard(namespace, mode)
         if after.rank < before.rank:
             level = after.level if f"{PREFIX}{mode}" in new.labels(namespace) else "none"
-            text, detail = "the Pod Security level is lowered", f"({mode}: {before.level} → {level})"
-            finding = _finding(("Namespace", "", namespace), WARNING, (before.level, level), text, detail)
-            finding = replace(finding, fix=f"Keep {PREFIX}{mode}: {before.level} on namespace {namespace}")
-            yield _located(change, finding, ("Namespace", "", namespace), ("metadata", "labels", f"{PREFIX}{mode}"))
+            text, key = "the Pod Security level is lowered", ("Namespace", "", namespace)
+            message, summary = f"{text} ({mode}: {before.level} → {level})", f"{namespace}: {text}"
+            fix = f"Keep {PREFIX}{mode}: {before.level} on namespace {namespace}"
+            finding = Finding.on(
+                key, RULE, WARNING, message, before=before.level, after=level, summary=summary, fix=fix
+            )
+            yield _located(change, finding, key, ("metadata", "labels", f"{PREFIX}{mode}"))
             return
 
 
@@ -142,12 +145,13 @@ def _violation_finding(
     if is_enforced:
         is_running = not template_violations and key[0] != "CronJob" and change.old.pods.get(old_key)
         pods = "replacement pods" if is_running else "new pods"
-        finding = _finding(
-            key, ERROR, ("admitted", "refused"), f"Pod Security {standard} rejects {pods}", f"({details})"
-        )
+        text, remark = f"Pod Security {standard} rejects {pods}", ""
+        severity, states = ERROR, {"before": "admitted", "after": "refused"}
     else:
-        text, detail = f"pods violate Pod Security {standard.level}", f"({details}); {EFFECTS[mode]}"
-        finding = _finding(key, WARNING, ("", listed([violation.reason for violation in added])), text, detail)
+        text, remark = f"pods violate Pod Security {standard.level}", f"; {EFFECTS[mode]}"
+        severity, states = WARNING, {"after": listed([violation.reason for violation in added])}
+    message, summary = f"{text} ({details}){remark}", f"{qualified_name(key)}: {text}"
+    finding = Finding.on_workload(key, RULE, severity, message, summary=summary, **states)
     if template_violations and key in change.edits:
         return _located(change, finding, key, (*path, *template_violations[0].fixes[0].steps))
     label = f"{PREFIX}{mode}{'-version' if before.level == standard.level else ''}"
@@ -173,23 +177,6 @@ def _details(violations: Sequence[PodViolation], template: Sequence[str]) -> str
     fixes = [fix for violation in violations for fix in violation.fixes]
     more = [f"and {counted(len(fixes) - MAX_FIXES, 'more field')}"] if fixes[MAX_FIXES:] else []
     return f"{'in the pod template, ' if template else ''}{'; '.join([*map(str, fixes[:MAX_FIXES]), *more])}"
-
-
-def _finding(key: Key, severity: str, states: tuple[str, str], text: str, detail: str) -> Finding:
-    """Build a Pod Security finding on the workload or Namespace *key*.
-
-    *states* are the values before and after the change. *text* is the summary, and *detail* completes the message.
-    """
-    return Finding(
-        object=qualified_name(key),
-        rule=RULE,
-        severity=severity,
-        before=states[0],
-        after=states[1],
-        message=f"{text} {detail}",
-        summary=f"{qualified_name(key)}: {text}",
-        workloads=() if key[0] == "Namespace" else (key,),
-    )
 
 
 def _located(change: ReviewedChange, finding: Finding, cause: Key, path: FieldPath) -> Finding:

@@ -79,13 +79,10 @@ def removal_findings(change: ReviewedChange) -> Iterator[Finding]:
     for key, tool in immutable.items():
         loss = "its data may be lost" if key[0] == PVC_KIND else "all its pods stop at once"
         text = f"{tool} deletes the {key[0]} to apply this change, so {loss}"
-        yield replace(
-            _removed(key, "", text, ERROR),
-            after=RECREATED,
-            fix=f"Revert the change to the immutable field of {qualified_name(key)}, or plan a migration",
-            effect=Verdict.DATA_LOSS if key[0] == PVC_KIND else Verdict.OUTAGE,
-            summary=f"{tool} deletes {key[0]} {qualified_name(key)}",
-        )
+        fix = f"Revert the change to the immutable field of {qualified_name(key)}, or plan a migration"
+        effect = Verdict.DATA_LOSS if key[0] == PVC_KIND else Verdict.OUTAGE
+        summary = f"{tool} deletes {key[0]} {qualified_name(key)}"
+        yield _removed(key, "", text, ERROR, after=RECREATED, fix=fix, effect=effect, summary=summary)
 
 
 def _always_recreated(pair: WorkloadChange) -> Finding:

@@ -76,15 +76,12 @@ def rollout_findings(change: ReviewedChange, known: Sequence[Finding]) -> Iterat
     explained.update(finding.workloads[0] for finding in unready)
     of_jobs = (*job_findings(change), *hook_findings(change))
     yield from (finding for finding in of_jobs if finding.workloads[0] not in explained)
-    for rule in (
-        _preempted_and_held_findings,
-        _node_removal_findings,
-        node_drift_findings,
-        _paused_findings,
-        _unknown_scheduler_findings,
-        surge_findings,
-    ):
-        yield from rule(change)
+    yield from _preempted_and_held_findings(change)
+    yield from _node_removal_findings(change)
+    yield from node_drift_findings(change)
+    yield from _paused_findings(change)
+    yield from _unknown_scheduler_findings(change)
+    yield from surge_findings(change)
 
 
 def _finding(key: Key, rule: str, severity: str, text: str, **fields: Any) -> Finding:

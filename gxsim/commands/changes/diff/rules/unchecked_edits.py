@@ -1,4 +1,4 @@
-"""Name the edits that make the verdict UNKNOWN, because gxsim does not simulate them or the input lacks an object.
+"""Name the edits whose effect is unknown: they are not simulated, run no pod, or need an object that the input lacks.
 
 What a program does with its variables, arguments, files and privileges is taken on trust, as with a new image. Such an
 edit is an ordinary rollout unless it touches something outside the container: a dependency, a persistent volume or a

@@ -95,16 +95,13 @@ def new_jobs(change: ReviewedChange) -> Iterator[WorkloadChange]:
 
 
 def workload_findings(change: ReviewedChange) -> Iterator[Finding]:
-    """Apply the rules of this module to each existing workload."""
+    """Report the edits that weaken an existing workload."""
     for pair in existing_workloads(change):
-        for rule in (
-            _replica_findings,
-            _strategy_findings,
-            _priority_findings,
-            _probe_findings,
-            _toleration_findings,
-        ):
-            yield from rule(pair)
+        yield from _replica_findings(pair)
+        yield from _strategy_findings(pair)
+        yield from _priority_findings(pair)
+        yield from _probe_findings(pair)
+        yield from _toleration_findings(pair)
 
 
 def find_hpa(side: ClusterView, key: Key) -> HorizontalPodAutoscaler | None:

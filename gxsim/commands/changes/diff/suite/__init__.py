@@ -3,8 +3,8 @@
 This package decides:
 
 - Does a change miss a target? ``TargetComparison`` in ``target_changes``.
-- May ``diff`` skip the assessments? ``has_same_evaluator_input`` in ``evaluator_input``.
-- Does a rollout meet its target? ``RolloutJudgement`` in ``rollout_targets``.
-- Which unaffected failures does the answer still need? ``FailureSelection`` in ``failure_selection``.
-- Does a change loosen the suite? ``loosening`` and ``exemptions``.
+- May ``diff`` skip the assessments? ``has_same_evaluator_input`` in ``rules.edit_reach``.
+- Does a rollout meet its target? ``RolloutJudgement`` in ``change_review``.
+- Which unaffected failures does the answer still need? ``FailureSelection`` in ``change_review``.
+- Does a change loosen the suite? ``loosening``.
 """

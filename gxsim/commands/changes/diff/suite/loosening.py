@@ -1,7 +1,7 @@
 """Report a change that asks less of the cluster, by editing a suite or by taking objects out of their targets.
 
-That is a target that is raised, deleted or narrowed, a higher ``errorShare``, an exception that is added, widened or
-extended, and anything that lets more pass in ``bench``.
+A suite is loosened by a target that is raised, deleted or narrowed, a higher ``errorShare``, an exception that is
+added, widened or extended, and anything that lets more pass in ``bench``.
 """
 
 import math

@@ -418,9 +418,7 @@ def simulate_change(sides: ChangeInputs, applied: SimulatedChange | None = None)
         restart = roll_out_templates(before, templates, rollout.start if edits_only_templates else None)
     else:
         restart = RolloutResult(placed=before)
-    restarted = next((side for side in (old, new) if side.placed is restart.placed), None) or ClusterView(
-        restart.placed
-    )
+    restarted = next((side for side in (old, new) if side.placed is restart.placed), None)
     predecessors = dict(_find_predecessors(old, new, edits)) | dict(_find_renamed_hooks(old, new, edits))
     edits |= {key: ObjectEdit(edits[before].old, edits[key].new) for key, before in predecessors.items()}
     return ReviewedChange(
@@ -434,7 +432,7 @@ def simulate_change(sides: ChangeInputs, applied: SimulatedChange | None = None)
         restart=restart,
         old=old,
         new=new,
-        restarted=restarted,
+        restarted=restarted or ClusterView(restart.placed),
     )
 
 
@@ -514,12 +512,9 @@ def _stem(name: str) -> list[str]:
 
 def _selecting_services(side: ClusterView, key: Key) -> set[str]:
     """Return the names of the Services that select the pods of the workload *key*."""
-    labels, services = side.workloads[key].workload.template.labels, side.state.cluster.services
-    return {
-        service.name
-        for service in services
-        if service.namespace == key[1] and service.selector and service.selector.matches(labels)
-    }
+    labels = side.workloads[key].workload.template.labels
+    services = (service for service in side.state.cluster.services if service.namespace == key[1])
+    return {service.name for service in services if service.selector and service.selector.matches(labels)}
 
 
 def _without_labels(manifest: Any) -> Any:
@@ -571,11 +566,8 @@ def _restarted_templates(old: ClusterView, new: ClusterView) -> Iterator[tuple[K
         has_same_defects = _defects(before, old.state.cluster) == _defects(after, new.state.cluster)
         has_same_local_images = _never_pulled(before, old) == _never_pulled(after, new)
         old_pod, new_pod = inject_sidecars(old.state.cluster, before), inject_sidecars(new.state.cluster, after)
-        if (
-            has_same_defects
-            and has_same_local_images
-            and _significant_fields(old_pod, selected) == _significant_fields(new_pod, selected)
-        ):
+        has_same_fields = _significant_fields(old_pod, selected) == _significant_fields(new_pod, selected)
+        if has_same_defects and has_same_local_images and has_same_fields:
             yield key, after
         else:
             yield key, replace(before, annotations={**before.annotations, RESTARTED_AT: "now"})
@@ -583,10 +575,8 @@ def _restarted_templates(old: ClusterView, new: ClusterView) -> Iterator[tuple[K
 
 def _never_pulled(template: PodTemplate, side: ClusterView) -> list[tuple[str, str]]:
     """List the (image, pull policy) pairs that are never pulled, so that the tag decides whether a pod starts."""
-    return [
-        (container.image, container.image_pull_policy)
-        for container in side.state.records.get_or_create(Images).never_pulled(template)
-    ]
+    containers = side.state.records.get_or_create(Images).never_pulled(template)
+    return [(container.image, container.image_pull_policy) for container in containers]
 
 
 def _defects(template: PodTemplate, cluster: Cluster) -> tuple[object, ...]:

@@ -10,7 +10,7 @@ from gxsim.analysis.base.verdict import Verdict
 from gxsim.commands.changes.diff.report import comment
 from gxsim.commands.changes.diff.report.cause_blocks import list_cause_blocks
 from gxsim.commands.changes.diff.report.screen import diff_answer, diff_comment
-from gxsim.commands.changes.review.base.object_changes import ChangeType
+from gxsim.commands.changes.review.base.edits import ChangeType
 from tests.support import builders
 from tests.support.answers import assert_fits_screen, assert_transcript, screen
 from tests.support.cases.capacity import constrained_deployment
