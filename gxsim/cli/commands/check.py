@@ -18,8 +18,7 @@ from gxsim.util.output_record import EXCEPTIONS, PLAN_FILES
 from gxsim.util.units import counted
 
 if TYPE_CHECKING:
-    from gxsim.commands.changes.check.check import CheckResult
-    from gxsim.commands.changes.check.proposed_exceptions import ProposedExceptions
+    from gxsim.commands.changes.check.check import CheckResult, ProposedExceptions
     from gxsim.loader.case import Case
 
 OUT_HELP = "Write the tried fixes as plan.yaml, and a Suite that accepts today's findings as exceptions.yaml.proposed."
@@ -55,7 +54,7 @@ def check(
     """
     from gxsim.cli.common.answers import preview_findings, show_answer
     from gxsim.commands.changes.check.check import check as check_cluster
-    from gxsim.commands.changes.check.check import load_for_check
+    from gxsim.commands.changes.check.check import load_for_check, propose_for_check
     from gxsim.commands.changes.check.report.screen import check_answer
 
     files = FindingFiles(sarif, junit, code_quality)
@@ -69,8 +68,6 @@ def check(
     show_answer(check_answer(checked, with_fixes=not view.quiet), view)
     files.write(checked.findings, checked.beginning.file_names, command="check", fail_on=fail_on)
     if out:
-        from gxsim.commands.changes.check.proposed_exceptions import propose_for_check
-
         _write_files(checked, propose_for_check(checked, lambda extended: run(suite=extended)), out, case)
     raise typer.Exit(exit_code(checked.all_findings, fail_on) or int(checked.fails))
 

@@ -32,6 +32,7 @@ from gxsim.commands.changes.check.rules import (
 from gxsim.commands.changes.review.base.inspection import Inspection
 from gxsim.commands.changes.review.finding_stakes import with_ratings
 from gxsim.commands.changes.review.findings import (
+    CONDITION,
     CONNECTION,
     EXPECTATION,
     NO_ENDPOINT,
@@ -105,7 +106,7 @@ RULE_ORDER = (
     health_rules.NODE_NOT_READY,
     NOT_READY,
     volume_space_rules.RULE,
-    condition_rules.RULE,
+    CONDITION,
     *warning_sign_rules.NAMES,
     STARTUP_CYCLE,
     DATA_LOSS,

@@ -2,7 +2,7 @@
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.commands.changes.check.proposed_exceptions import propose_for_check
+from gxsim.commands.changes.check.check import propose_for_check
 from tests.support import builders as b
 
 

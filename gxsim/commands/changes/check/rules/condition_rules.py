@@ -26,7 +26,6 @@ from gxsim.model.k8s.pod import Pod, PodTemplate
 from gxsim.model.k8s.status_reports import StatusReport, Trouble
 from gxsim.util.units import counted, human_duration, listed
 
-RULE = CONDITION
 # Assumed thresholds, below which an eviction or a failed run is routine.
 MIN_EVICTIONS, RECENT_EVICTION_S = 3, 24 * 3600.0
 MIN_FAILED_RUNS, MIN_FAILING_S = 2, 3600.0
@@ -105,7 +104,7 @@ def _build_finding(inspection: Inspection, report: _Report) -> Finding:
         text += f", last {age} before the snapshot" if report.pods else f" for {age}"
     return Finding.on(
         report.subject,
-        RULE,
+        CONDITION,
         WARNING,
         text,
         problem=problem,

@@ -72,9 +72,8 @@ def quota_findings(inspection: Inspection) -> Iterator[Finding]:
         spare_pods, denial = admission.quota_headroom(
             state, makers[row], now=inf, claims=_next_claims(state, row, len(pods))
         )
-        if (pod_count_headroom := counts.headroom(owner.namespace, PODS)) and (
-            denial is None or pod_count_headroom.more < spare_pods
-        ):
+        pod_count_headroom = counts.headroom(owner.namespace, PODS)
+        if pod_count_headroom and (denial is None or pod_count_headroom.more < spare_pods):
             _, spare_pods, denial = pod_count_headroom
         # The restart rule reports running pods that could not be recreated.
         if denial and (denial.exceeded_quota or (denial.rule == QUOTA_UNSPECIFIED and len(pods) < wanted)):

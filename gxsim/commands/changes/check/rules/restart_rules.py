@@ -3,6 +3,7 @@
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from functools import cached_property
+from itertools import chain
 
 import numpy as np
 
@@ -28,28 +29,14 @@ from gxsim.util.units import counted, listed
 RULE = "restart"
 LAST_ENDPOINT, QUORUM, ALL_ENDPOINTS = 3.0, 2.0, 1.0  # weights; the number of pods adds less than 1
 BY_STAGE = {ADMISSION: "rejected", SCHEDULER: "no node fits", VOLUME: "no volume", KUBELET: "fails at the kubelet"}
-NOTHING_RUNS = Note(
-    category=ASSUMED,
-    subject="pod restarts",
-    reason="not checked, because the input has no running pods",
-)
-PLACEMENT_NOTE = Note(
-    category=ASSUMED,
-    subject="pods of the Placement",
-    reason="they are running, and the Secrets and other objects that they need exist",
-)
 
 
 def restart_findings(inspection: Inspection) -> Iterator[Finding]:
     """Report one finding per workload and obstacle, except for rejections that the pod-security rule reports."""
     state, pods_by_obstacle = inspection.state, defaultdict[tuple[Key, str, ObjectField, bool], list[int]](list)
     obstacles = inspection.restarts.obstacles
-    insecure = {
-        failure.group.workload
-        for failures in inspection.pod_security_failures
-        for failure in failures
-        if failure.is_rejected
-    }
+    failures = chain.from_iterable(inspection.pod_security_failures)
+    insecure = {failure.group.workload for failure in failures if failure.is_rejected}
     for pod, obstacle in sorted(obstacles.items()):
         workload = workload_key(state, pod)
         if not (obstacle.denial and obstacle.denial.rule == POD_SECURITY and workload in insecure):
@@ -179,10 +166,13 @@ def restart_notes(inspection: Inspection) -> Iterator[Note]:
     cluster = inspection.cluster
     if not inspection.restarts.running:
         if not cluster.pods_of_absent_nodes:
-            yield NOTHING_RUNS
+            yield Note(
+                category=ASSUMED, subject="pod restarts", reason="not checked, because the input has no running pods"
+            )
         return
     if (inspection.state.pod_origin[inspection.restarts.running] == ORIGIN_PLACEMENT).any():
-        yield PLACEMENT_NOTE
+        reason = "they are running, and the Secrets and other objects that they need exist"
+        yield Note(category=ASSUMED, subject="pods of the Placement", reason=reason)
     kinds = [_plural_kind(kind) for kind in cluster.missing_kinds("ResourceQuota", "LimitRange")]
     if all(map(cluster.lacks, WEBHOOK_KINDS)):
         kinds.append("admission webhooks")

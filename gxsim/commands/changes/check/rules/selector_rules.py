@@ -273,9 +273,7 @@ def check_network_policies(checker: SelectorChecker) -> SelectorResults:
         if unmatched := _find_miss(checker, key, policy.subject, checker.pods.with_same_name(key)):
             meant = unmatched[1].near if unmatched[1].is_mistake else None
             effect = f"it does not apply to {qualified_name(meant.member.key)}" if meant else "it has no effect"
-            yield _unmatched_result(
-                checker, place, policy.kind, unmatched, (effect, UNPROTECTED if meant else HARMLESS)
-            )
+            yield _unmatched_result(checker, place, policy.kind, unmatched, effect, UNPROTECTED if meant else HARMLESS)
             continue
         for side in PEERS:
             for index, rule in enumerate(policy.rules(side) or ()):
@@ -310,18 +308,16 @@ def _unmatched_result(
     place: ObjectField,
     subject: str,
     unmatched: tuple[str, SelectorMiss],
-    effect: tuple[str, float],
+    effect: str,
+    weight: float,
 ) -> SelectorResult:
-    """Build the finding or note on a selector that matches nothing.
-
-    *unmatched* is a result of ``_find_miss``. *effect* is the text and ranking weight of the consequence.
-    """
+    """Build the finding or note on a selector that matches nothing. *unmatched* is a result of ``_find_miss``."""
     noun, miss = unmatched
     if noun == "pod":
-        return checker.report_unmatched(place, subject, miss, *effect)
+        return checker.report_unmatched(place, subject, miss, effect, weight)
     if miss.doubt:
         return checker.inconclusive_note(place, f"{miss} matches no namespace of the input", miss.doubt)
-    return checker.finding(place, f"{subject} selects no namespace", f" ({miss}): {effect[0]}", effect[1])
+    return checker.finding(place, f"{subject} selects no namespace", f" ({miss}): {effect}", weight)
 
 
 def _check_peers(checker: SelectorChecker, policy: NetworkPolicy, rule: PolicyRule, path: FieldPath) -> SelectorResults:
@@ -347,7 +343,7 @@ def _check_peers(checker: SelectorChecker, policy: NetworkPolicy, rule: PolicyRu
                     f"the previous peer allows every pod in {open_namespace}. Remove the dash to combine both selectors"
                 )
                 unmatched, weight = (unmatched[0], unmatched[1]._replace(doubt="")), UNPROTECTED
-            yield _unmatched_result(checker, place, f"a peer of {rule.path}", unmatched, (effect, weight))
+            yield _unmatched_result(checker, place, f"a peer of {rule.path}", unmatched, effect, weight)
         elif peer == EVERY_POD and (others := [other for other in peers if other.pods.requirements]):
             what = f"a peer of {rule.path} selects every pod in the cluster"
             details = f" (namespaceSelector: {{}}): the peer {format_selector(others[0].pods)} has no effect"
@@ -359,12 +355,10 @@ def _find_split_peer(checker: SelectorChecker, peer: PodSelection, peers: Sequen
 
     Returns the namespace that the previous peer selects as a whole and that has the pods of *peer*, or an empty string.
     """
-    for previous in (
-        other for other in peers[: peers.index(peer)][-1:] if not other.namespace and not other.pods.requirements
-    ):
-        for member in checker.pods.selected(peer.pods, _namespaces(checker, previous)):
-            return member.key[1]
-    return ""
+    position = peers.index(peer)
+    if not position or (previous := peers[position - 1]).namespace or previous.pods.requirements:
+        return ""
+    return next((member.key[1] for member in checker.pods.selected(peer.pods, _namespaces(checker, previous))), "")
 
 
 def _check_named_ports(

@@ -202,9 +202,8 @@ def _headline(review: DiffResult, namespace: str) -> str:
     worst = review.worst_finding
     if review.changed_unrendered and review.verdict is Verdict.UNKNOWN:
         return f"The change cannot be judged: {name_releases(review.changed_unrendered)} could not be rendered."
-    if worst and (
-        review.verdict is not Verdict.UNKNOWN or worst.rule == NOT_JUDGED or worst.verdict is Verdict.UNKNOWN
-    ):
+    is_decided = review.verdict is not Verdict.UNKNOWN
+    if worst and (is_decided or worst.rule == NOT_JUDGED or worst.verdict is Verdict.UNKNOWN):
         lead = find_lead(review.all_findings, worst)
         return f"{format_headline(lead)} {format_headline(worst)}" if lead else format_headline(worst)
     unchecked = [*review.unjudged, *review.lacking]

@@ -99,11 +99,8 @@ def review_headroom(change: ReviewedChange) -> tuple[list[Finding], str]:
     """
     if change.is_restart or change.has_assumed_nodes or any(node.has_unknown_size for node in change.old.state.nodes):
         return [], ""
-    if not (
-        _request_increases(change)
-        or change.changes_nodes
-        or _active_pod_count(change.new) > _active_pod_count(change.restarted)
-    ):
+    adds_pods = _active_pod_count(change.new) > _active_pod_count(change.restarted)
+    if not (_request_increases(change) or change.changes_nodes or adds_pods):
         return [], ""
     pod = median_pod(change.old.state, change.new.state)
     (old, old_n1), (new, new_n1) = _headroom(change.restarted, pod), _headroom(change.new, pod)

@@ -261,7 +261,11 @@ def has_same_evaluator_input(change: ReviewedChange, *, with_zones: bool) -> boo
         before, after = _as_stored(old, new)
         if _read_manifest(change.old, key, before) != _read_manifest(change.new, key, after):
             return False
-        if _read_store_settings(change.old, key) != _read_store_settings(change.new, key):
+        old_settings, new_settings = (
+            read_deciding_values(side.workloads[key].workload.template, side.state.cluster.configurations)
+            for side in (change.old, change.new)
+        )
+        if old_settings != new_settings:
             return False
         if _is_packed_by_restart(change, key, with_zones=with_zones):
             return False
@@ -286,10 +290,6 @@ def _read_manifest(side: ClusterView, key: Key, manifest: Any) -> Any:
         if is_unknown_pod and find_container_software(container) is None:
             fields.pop("env", None)
     return manifest
-
-
-def _read_store_settings(side: ClusterView, key: Key) -> object:
-    return read_deciding_values(side.workloads[key].workload.template, side.state.cluster.configurations)
 
 
 def _is_packed_by_restart(change: ReviewedChange, key: Key, *, with_zones: bool) -> bool:

@@ -154,11 +154,8 @@ def _strategy_findings(change: ReviewedChange) -> Iterator[Finding]:
         if not (old and new and release) or key[0] != "Deployment" or release.tool is not DeployTool.FLUX:
             continue
         before, after = (field_at(document.value, *_STRATEGY, "type") for document in (old, new))
-        if (
-            before != after == "Recreate"
-            and not field_at(old.value, *_STRATEGY, "rollingUpdate")
-            and not recreating_tool(new)
-        ):
+        was_defaulted = not field_at(old.value, *_STRATEGY, "rollingUpdate")
+        if before != after == "Recreate" and was_defaulted and not recreating_tool(new):
             yield Finding.on(
                 key,
                 "refused",

@@ -1,5 +1,6 @@
 """Report what goes wrong while a change rolls out, beyond what a plain restart of the same pods would cause."""
 
+from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from enum import IntEnum
@@ -10,8 +11,14 @@ from typing import Any
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.drain.blockers import HOST_PATH, LOCAL_DATA, OUT_OF_MEMORY, TOLERATES_CORDON
 from gxsim.analysis.drain.impacts import find_obstacle_impact
-from gxsim.analysis.drain.node_removal import describe_drain_side_effect, judge_removal
+from gxsim.analysis.drain.node_removal import (
+    describe_drain_side_effect,
+    find_severe_loss,
+    judge_removal,
+    list_drifted_nodes,
+)
 from gxsim.analysis.edits.rollout_result import RolloutInterruption, RolloutResult
+from gxsim.analysis.edits.rollout_tables import DriftedNodeRow
 from gxsim.analysis.gaps.gap_notes import is_scheduler_known
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.impact import Impact, ImpactClass, object_ref
@@ -24,18 +31,20 @@ from gxsim.analysis.targets.severe_harm import SevereHarm, classify_severe_harm
 from gxsim.commands.changes.check.rules.manifest_rules import rejection_finding
 from gxsim.commands.changes.diff.rules.hooks import hook_findings, job_findings
 from gxsim.commands.changes.diff.rules.next_rollout import surge_findings
-from gxsim.commands.changes.diff.rules.node_drift import node_drift_findings
 from gxsim.commands.changes.diff.rules.unready_pods import unready_findings
 from gxsim.commands.changes.diff.rules.workload import WorkloadChange, edited_workloads, stalled_before
 from gxsim.commands.changes.review.base.change import ClusterView, ReviewedChange
 from gxsim.commands.changes.review.base.next_pod import rollout_bounds, workload_size
-from gxsim.commands.changes.review.findings import ERROR, INFO, WARNING, Finding, Key, qualified_name
+from gxsim.commands.changes.review.findings import ERROR, INFO, NODE_DRIFT, WARNING, Finding, Key, qualified_name
 from gxsim.kube.datastores.catalog import has_store_files
 from gxsim.kube.kubelet.node_local_data import can_restore_data, data_directories, empty_dirs, find_misplaced_data
+from gxsim.kube.node_pools.drift import DELETED, find_changed_fields
 from gxsim.kube.state import pod_top_owners, pod_workload_key
 from gxsim.kube.state.selection import service_pod_mask, workloads_without_service
+from gxsim.loader.node_pools.karpenter import KINDS
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.names import split_key
+from gxsim.model.k8s.node_pool import NodePool
 from gxsim.model.spec.suite import DATA_LOSS, Disruption
 from gxsim.simulation.dependencies.build import get_graph
 from gxsim.simulation.dependencies.graph import (
@@ -48,10 +57,14 @@ from gxsim.simulation.dependencies.graph import (
     service_vertex,
 )
 from gxsim.simulation.reasons import brief_text
-from gxsim.util.units import counted, human_duration
+from gxsim.util.nested_fields import field_at
+from gxsim.util.units import counted, human_duration, listed
 
 TIMING_NOISE_S = 5.0  # assumed difference in downtime between two runs of the same rollout
 BRIEF_DOWNTIME_S = 60.0
+NODE_CLASSES = [kind for kind in KINDS if kind.endswith("NodeClass")]
+ADD_SNAPSHOT = "Add a snapshot to see which Services go down while the nodes are drained"
+TEMPLATE_ANNOTATIONS = ("spec", "template", "metadata", "annotations")
 
 
 def rollout_findings(change: ReviewedChange, known: Sequence[Finding]) -> Iterator[Finding]:
@@ -445,3 +458,79 @@ def classify_downtime(downtime_s: float) -> RolloutClass:
     if downtime_s >= BRIEF_DOWNTIME_S:
         return RolloutClass.LONG_DOWNTIME
     return RolloutClass.BRIEF_DOWNTIME if downtime_s > 0 else RolloutClass.NO_DOWNTIME
+
+
+def node_drift_findings(change: ReviewedChange) -> Iterator[Finding]:
+    """Report the drifted nodes of each pool, and the pools whose drift cannot be simulated."""
+    by_pool = defaultdict[str, list[DriftedNodeRow]](list)
+    for row in list_drifted_nodes(change.rollout):
+        by_pool[row.pool].append(row)
+    for name, rows in by_pool.items():
+        yield from _simulated_drift_findings(change, name, rows)
+    old_pools = {pool.name: pool for pool in change.sides.old.cluster.node_pools}
+    for pool in change.sides.new.cluster.node_pools:
+        if pool.disruption and pool.name in old_pools and pool.name not in by_pool:
+            yield from _unsimulated_drift_findings(change, old_pools[pool.name], pool)
+    for (kind, _, name), edit in change.edits.items() if change.has_assumed_nodes else ():
+        if kind == "NodePool" and name in old_pools and not edit.new:
+            yield _drift_finding(name, "unknown", "Karpenter deletes all its nodes", detail=DELETED, fix=ADD_SNAPSHOT)
+
+
+def _drift_finding(pool: str, nodes: str, text: str, *, detail: str = "", fix: str = "") -> Finding:
+    """Build a warning on the NodePool *pool*. *nodes* is the value of the column ``after``."""
+    message, summary = f"{text} ({detail})" if detail else text, f"NodePool {pool}: {text}"
+    return Finding.on(("NodePool", "", pool), NODE_DRIFT, WARNING, message, after=nodes, summary=summary, fix=fix)
+
+
+def _simulated_drift_findings(change: ReviewedChange, pool: str, rows: Sequence[DriftedNodeRow]) -> Iterator[Finding]:
+    """Report the nodes of *pool* that are replaced, those that stay, and the data that is lost."""
+    if replaced := [row.node for row in rows if row.replaced]:
+        fields = listed([*dict.fromkeys(row.fields for row in rows)], 2)
+        verb = "deletes" if fields == DELETED else "replaces"
+        yield _drift_finding(pool, str(len(replaced)), f"Karpenter {verb} {listed(replaced, 3)}", detail=fields)
+    if staying := [row for row in rows if not row.replaced]:
+        first = next((row for row in staying if row.replaced is None), staying[0])
+        names = listed([row.node for row in staying if row.causes == first.causes], 2)
+        others = sum(row.causes != first.causes for row in staying)
+        detail = f"{first.why}: {first.workloads}" if first.workloads else first.why
+        detail += f"; {counted(others, 'more node')} for other reasons" if others else ""
+        verb = "may replace" if first.replaced is None else "cannot replace"
+        fix = f"Resolve what keeps {names} on the old NodePool settings: {first.why}"
+        finding = _drift_finding(pool, "blocked", f"Karpenter {verb} the drifted {names}", detail=detail, fix=fix)
+        yield replace(finding, severity=ERROR, effect=Verdict.UNKNOWN) if first.replaced is None else finding
+    if losing := [row for row in rows if row.loses]:
+        nodes = [row.node for row in losing]
+        text = f"local data or work on {listed(nodes, 2)} is lost"
+        finding = _drift_finding(
+            pool, "harms", text, detail=losing[0].loses, fix="Move the data or finish the work first"
+        )
+        old_nodes = [node for node in nodes if node in change.old.state.node_index]
+        yield finding.with_severe_harm(find_severe_loss(change.old.state, old_nodes))
+
+
+def _unsimulated_drift_findings(change: ReviewedChange, old: NodePool, new: NodePool) -> Iterator[Finding]:
+    """Report a change from the pool *old* to *new* that may replace nodes, but was not simulated."""
+    has_nodes = any(map(old.has, change.old.state.nodes))
+    if change.has_assumed_nodes:
+        fields = find_changed_fields(old, new)
+        if fields or old.requirements != new.requirements:
+            text = "Karpenter replaces all its nodes" if fields else "Karpenter replaces the nodes that no longer match"
+            yield _drift_finding(
+                new.name, "unknown", text, detail=", ".join(fields) or "requirements", fix=ADD_SNAPSHOT
+            )
+            return
+    elif not has_nodes:
+        return
+    edited = [(kind, "", new.node_class) for kind in NODE_CLASSES if _differs(change, kind, new.node_class, ("spec",))]
+    edited += [("NodePool", "", new.name)] if _differs(change, "NodePool", new.name, TEMPLATE_ANNOTATIONS) else []
+    for key in edited[:1]:
+        subject = "its template's annotations change" if key[0] == "NodePool" else f"{key[0]} {key[2]} changes"
+        fix = f"Check the effect of replacing the nodes with gxsim drain -l karpenter.sh/nodepool={new.name}"
+        finding = _drift_finding(new.name, "unknown", "Karpenter may replace all its nodes", detail=subject, fix=fix)
+        yield replace(finding, cause=key)
+
+
+def _differs(change: ReviewedChange, kind: str, name: str, path: tuple[str, ...]) -> bool:
+    """Return True if the change edits the field at *path* of an existing cluster-scoped object."""
+    old, new = change.edits.get((kind, "", name), (None, None))
+    return bool(old and new and field_at(old.value, *path) != field_at(new.value, *path))

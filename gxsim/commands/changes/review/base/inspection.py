@@ -298,9 +298,8 @@ class Inspection:
         subject, binding = grant.subject, grant.binding
         document = self.documents.get(binding.full_key)
         labels = self.read_field(binding.full_key, "metadata", "labels") or {}
-        if is_shipped(grant) or (
-            subject.namespace == SYSTEM_NAMESPACE and any(label in labels for label in SYSTEM_LABELS)
-        ):
+        has_system_label = subject.namespace == SYSTEM_NAMESPACE and any(label in labels for label in SYSTEM_LABELS)
+        if is_shipped(grant) or has_system_label:
             return True
         users = self.account_users.get(subject, ())
         if not all(group.is_shipped for group in users):

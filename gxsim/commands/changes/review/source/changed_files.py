@@ -238,9 +238,8 @@ def find_unused_values(sources: RenderedSources, tops: Sequence[tuple[Path, Path
             if before.is_file() and before.read_bytes() == file.read_bytes():
                 continue
             file_keys = _keys(file)
-            if not {"apiVersion", "kind"} & file_keys and (
-                "values" in name.as_posix() or (file_keys and file_keys <= default_keys)
-            ):
+            is_like_values = "values" in name.as_posix() or (file_keys and file_keys <= default_keys)
+            if is_like_values and not {"apiVersion", "kind"} & file_keys:
                 yield file
 
 

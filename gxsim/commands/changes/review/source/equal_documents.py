@@ -6,10 +6,9 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from gxsim.commands.changes.review.source.both_sides import Variables
+from gxsim.commands.changes.review.source.both_sides import Variables, comparison_key, is_about_skipped
 from gxsim.commands.changes.review.source.changed_files import SideFiles
 from gxsim.commands.changes.review.source.sides import RenderedSides, Sides
-from gxsim.commands.changes.review.source.skipped_input import comparison_key, is_about_skipped
 from gxsim.errors import ScenarioError
 from gxsim.loader.files.files import LARGE_BYTES, override_folders
 from gxsim.loader.reading import read_paths
@@ -66,7 +65,7 @@ def find_equal_documents(sides: Sides) -> EqualDocuments | None:
     files = [file for rendering in renderings for file in rendering.files]
     old_files = SideFiles(old, [*before.digests, *files], before.unrendered)
     new_files = SideFiles(new, [*after.digests, *files], after.unrendered)
-    old_gaps, new_gaps = sides.account(old_files, new_files, rendered)
+    old_gaps, new_gaps = sides.account(old_files, new_files)
     return None if any(entry.changed_files for entry in (*old_gaps, *new_gaps)) else EqualDocuments(new_gaps)
 
 

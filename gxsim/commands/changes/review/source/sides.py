@@ -16,7 +16,13 @@ from gxsim.analysis.inputs.case import Input, Scheduler
 from gxsim.analysis.inputs.edit import WITH_SOURCE
 from gxsim.commands.changes.review.file_line import NOWHERE, FileLine
 from gxsim.commands.changes.review.findings import FieldPath
-from gxsim.commands.changes.review.source.both_sides import SideLoader, Variables, load_both_sides
+from gxsim.commands.changes.review.source.both_sides import (
+    SideLoader,
+    Variables,
+    load_both_sides,
+    name_by_commit,
+    name_skipped_by_commit,
+)
 from gxsim.commands.changes.review.source.changed_files import (
     ChangedFile,
     SideFiles,
@@ -39,7 +45,6 @@ from gxsim.commands.changes.review.source.repository import (
     share_ignored,
     with_inputs,
 )
-from gxsim.commands.changes.review.source.skipped_input import name_by_commit, name_skipped_by_commit
 from gxsim.commands.changes.review.source.source_lines import RenderedSources
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.apply.storage_classes import assume_platform_classes
@@ -210,16 +215,14 @@ def _paths_of(side: Input) -> list[str | Path]:
     return [] if isinstance(side, Case) else [*as_list(side)]
 
 
-def _with_changed_files(
-    sides: Sides, old: Case, new: Case, rendered: RenderedSides, output: CommandOutput | None
-) -> tuple[Case, Case]:
+def _with_changed_files(sides: Sides, old: Case, new: Case, output: CommandOutput | None) -> tuple[Case, Case]:
     """Return both cases with the changed files that their unrendered releases could read."""
 
     def list_files(paths: Sequence[Path], case: Case) -> SideFiles:
         read = [file for file, name in case.file_names.items() if name in case.digests]
-        return SideFiles(paths, [*read, *_files(rendered.sources)], case.unrendered)
+        return SideFiles(paths, [*read, *_files(sides.rendered.sources)], case.unrendered)
 
-    old_gaps, new_gaps = sides.account(list_files(sides.paths[0], old), list_files(sides.paths[1], new), rendered)
+    old_gaps, new_gaps = sides.account(list_files(sides.paths[0], old), list_files(sides.paths[1], new))
     old_notes, new_notes = (
         without_accounted_templates(case.notes, has_render_command=output is not None) for case in (old, new)
     )
@@ -267,9 +270,9 @@ class NamedSides:
         unused = [*find_unused_values(sources)]
         return RenderedSides(sources, tuple(_finalise_charts(sources, old, releases, variables)), unused)
 
-    def account(self, old: SideFiles, new: SideFiles, rendered: RenderedSides) -> BothUnrendered:
+    def account(self, old: SideFiles, new: SideFiles) -> BothUnrendered:
         """Return what is unrendered on each side, with the changed files that it could read."""
-        unused = () if self._values else rendered.unused_values
+        unused = () if self._values else self.rendered.unused_values
         return account_for(compare_sides(old, new), old, new, unused_values=unused, output=self._output)
 
     def find_old_versions(self, files: Sequence[Path]) -> list[Path]:
@@ -286,7 +289,7 @@ class NamedSides:
         before, after, notes, repaired = load_both_sides(
             self._old, self._new, sources, load, variables=self.variables, asked=self._releases.namespace
         )
-        before, after = _with_changed_files(self, before, after, self.rendered, self._output)
+        before, after = _with_changed_files(self, before, after, self._output)
         notes = (*notes_on_unused_values(unused, after.unrendered), *notes)
         before, after = align_redactions(before, after), align_redactions(after, before)
         drift = SnapshotDrift()
@@ -456,10 +459,17 @@ class GitSides:
 
     @cached_property
     def rendered(self) -> RenderedSides:
-        return self._render()
+        tree = self._tree
+        with self._naming_old():
+            installed = self._render_old()
+            sources = RenderedSources(installed, self._render_new(installed))
+            _check_values(self._given_values, sources)
+            chart_notes = _finalise_charts(sources, tree.old, self._releases, self.variables)
+        unused = [*find_unused_values(sources, [(tree.folder, tree.top)])]
+        return RenderedSides(sources, (*self._notes, *chart_notes), unused)
 
-    def account(self, old: SideFiles, new: SideFiles, rendered: RenderedSides) -> BothUnrendered:
-        unused = () if self._given_values else rendered.unused_values
+    def account(self, old: SideFiles, new: SideFiles) -> BothUnrendered:
+        unused = () if self._given_values else self.rendered.unused_values
         return account_for(self._changed, old, new, unused_values=unused, output=self._output)
 
     def find_old_versions(self, files: Sequence[Path]) -> list[Path]:
@@ -478,17 +488,15 @@ class GitSides:
             naming_old=self._naming_old,
         )
         try:
-            rendered = self.rendered
-            before, after, load_notes, repaired = load_both(rendered.sources)
+            before, after, load_notes, repaired = load_both(self.rendered.sources)
         except ScenarioError:
             if not self._repair_old_side(load):
                 raise
-            rendered = self._render()
-            before, after, load_notes, repaired = load_both(rendered.sources)
-        sources, notes, unused = rendered
-        before, after, drift = reconcile_with_snapshot(
-            *_with_changed_files(self, before, after, rendered, self._output)
-        )
+            vars(self).pop("rendered", None)  # the old side has other files now
+            before, after, load_notes, repaired = load_both(self.rendered.sources)
+        sources, notes, unused = self.rendered
+        before, after = _with_changed_files(self, before, after, self._output)
+        before, after, drift = reconcile_with_snapshot(before, after)
         names = {
             file: tree.relative_name(file) or name for case in (before, after) for file, name in case.file_names.items()
         }
@@ -509,16 +517,6 @@ class GitSides:
             sources=sources,
             repaired=repaired,
         )
-
-    def _render(self) -> RenderedSides:
-        tree = self._tree
-        with self._naming_old():
-            installed = self._render_old()
-            sources = RenderedSources(installed, self._render_new(installed))
-            _check_values(self._given_values, sources)
-            chart_notes = _finalise_charts(sources, tree.old, self._releases, self.variables)
-        unused = [*find_unused_values(sources, [(tree.folder, tree.top)])]
-        return RenderedSides(sources, (*self._notes, *chart_notes), unused)
 
     def _render_old(self) -> list[Rendering]:
         cluster = _capabilities([self._tree.old, self._tree.new], self.variables, self._releases)

@@ -6,7 +6,7 @@ import pytest
 
 import gxsim
 from gxsim.analysis.capacity.load.load_result import NOW
-from gxsim.commands.changes.check.rules.condition_rules import RULE
+from gxsim.commands.changes.review.findings import CONDITION
 from gxsim.model.k8s.conditions import BAD_CONDITIONS, NODE
 from tests.support import builders as k8s
 from tests.support.cases.load import web
@@ -55,7 +55,7 @@ def write(tmp_path, *objects, conditions=(), used_milli=None):
 
 
 def list_warned(path):
-    return [finding.object for finding in gxsim.check(path).all_findings if finding.rule == RULE]
+    return [finding.object for finding in gxsim.check(path).all_findings if finding.rule == CONDITION]
 
 
 STUCK = condition("ScalingActive", "False", "FailedGetResourceMetric")
@@ -137,7 +137,7 @@ ABOVE_REQUEST = "Container app was using 1900Mi, request is 0, has larger consum
 
 
 def find_evictions(path):
-    return [finding for finding in gxsim.check(path).all_findings if finding.rule == RULE]
+    return [finding for finding in gxsim.check(path).all_findings if finding.rule == CONDITION]
 
 
 @pytest.mark.slow_variations

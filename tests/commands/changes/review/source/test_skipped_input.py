@@ -2,7 +2,7 @@
 
 import pytest
 
-from gxsim.commands.changes.review.source.skipped_input import name_skipped_by_commit
+from gxsim.commands.changes.review.source.both_sides import name_skipped_by_commit
 from gxsim.errors import ScenarioError
 from gxsim.loader.files.skipped_files import note_skipped_file, skipped_files
 from gxsim.model.base.notes import NoteCode
