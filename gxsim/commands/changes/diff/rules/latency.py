@@ -17,8 +17,8 @@ from gxsim.analysis.targets.exceptions import ExceptionTracker
 from gxsim.analysis.targets.judge import Status
 from gxsim.analysis.targets.suite import Suite
 from gxsim.commands.changes.diff.rules.workload import WorkloadChange
-from gxsim.commands.changes.findings import ACCEPTED, ERROR, LATENCY, WARNING, Finding, Key
 from gxsim.commands.changes.review.base.change import ClusterView, ReviewedChange
+from gxsim.commands.changes.review.findings import ACCEPTED, ERROR, LATENCY, WARNING, Finding, Key
 from gxsim.commands.changes.review.suite.expectation_rules import (
     AS_BEFORE,
     BROKEN,

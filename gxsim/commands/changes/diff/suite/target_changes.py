@@ -345,7 +345,8 @@ class TargetComparison:
 
 
 def _error(name: str, rule: str, after: str, message: str, effect: Verdict, **fields: Any) -> Finding:
-    fields = {"summary": f"{name} {message}", "miss": TargetMiss()} | fields
+    fields.setdefault("summary", f"{name} {message}")
+    fields.setdefault("miss", TargetMiss())
     return Finding(object=name, rule=rule, severity=ERROR, after=after, message=message, effect=effect, **fields)
 
 
