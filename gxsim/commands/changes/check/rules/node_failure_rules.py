@@ -24,8 +24,9 @@ from gxsim.commands.changes.check.rules.single_point_rules import (
     reported_nodes,
     weigh_outages,
 )
-from gxsim.commands.changes.review.base.failure_causes import get_causes, select_side_effects, side_effect_finding
+from gxsim.commands.changes.review.base.failure_causes import get_causes
 from gxsim.commands.changes.review.base.inspection import Inspection
+from gxsim.commands.changes.review.base.side_effects import select_side_effects, side_effect_finding
 from gxsim.commands.changes.review.findings import CLUSTER, SEE_SURVIVE, WARNING, Finding
 from gxsim.kube.controllers.node.node_lifecycle import UNREACHABLE
 from gxsim.kube.controllers.node.taint_eviction import toleration_s

@@ -26,9 +26,8 @@ from gxsim.commands.changes.review.base.failure_causes import (
     OutageCause,
     format_downtime,
     get_causes,
-    select_side_effects,
-    side_effect_finding,
 )
+from gxsim.commands.changes.review.base.side_effects import select_side_effects, side_effect_finding
 from gxsim.commands.changes.review.findings import ERROR, SEE_SURVIVE, WARNING, Downtime, Finding, Key, worst_verdict
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.base.object_ref import ObjectRef
