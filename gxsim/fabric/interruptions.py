@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 from enum import StrEnum
-from typing import Annotated, NamedTuple
+from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -10,23 +10,8 @@ from numpy.typing import NDArray
 from gxsim.fabric.backlog import STALLED, Pause
 from gxsim.fabric.series import LedgerSeries
 from gxsim.fabric.stalls import overlap_s
-from gxsim.fabric.tables import LedgerChannelRow
-from gxsim.model.base.table import Table, TableSchema
 
 MIN_UNORDERED_SHARE = 0.5  # of a stall; if blocks are cut for more of it, the event peer holds them up
-
-
-class LedgerInterruptionRow(LedgerChannelRow, frozen=True):
-    """Intervals in which a stage of a channel holds up its writes, with the backlog and the time to catch up."""
-
-    stage: Annotated[str, "ordering: no new blocks; event peer or projector: blocks continue, but reads are stale"]
-    from_s: Annotated[float, "When it begins"]
-    to_s: Annotated[float, "When it ends, at the latest with the run"]
-    backlog: Annotated[int, "Peak number of writes that wait for the stage"]
-    catch_up_s: Annotated[float | None, "Time from its end until latency is back to normal; empty: not within the run"]
-
-
-LEDGER_INTERRUPTIONS = TableSchema.of(LedgerInterruptionRow, "ledger_interruptions", given_by=("gxsim ledger",))
 
 
 class Stage(StrEnum):
@@ -74,19 +59,3 @@ def _peak(series: LedgerSeries, peaks: NDArray, stall: Pause) -> int:
     """Return the largest of the *peaks* in the bins that *stall* touches."""
     first, last = np.searchsorted(series.time_s, [stall.from_s, stall.to_s])
     return int(peaks[first : last + 1].max())
-
-
-def interruption_table(channels: Sequence[LedgerSeries]) -> Table[LedgerInterruptionRow]:
-    """Build the table ``ledger_interruptions``."""
-    return LEDGER_INTERRUPTIONS.build(
-        LedgerInterruptionRow(
-            channel=series.name,
-            stage=interruption.stage.value,
-            from_s=interruption.pause.from_s,
-            to_s=interruption.pause.to_s,
-            backlog=interruption.backlog,
-            catch_up_s=interruption.catch_up_s,
-        )
-        for series in channels
-        for interruption in find_interruptions(series)
-    )

@@ -7,7 +7,6 @@ from typing import Annotated, Any
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.fabric.backlog import MAX_NORMAL_LAG_BLOCKS
 from gxsim.fabric.series import LedgerSeries
 from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.util.kernels.histogram import quantile
@@ -16,7 +15,6 @@ PROBABILITIES = {"median_s": 0.5, "p90_s": 0.9, "p95_s": 0.95, "p99_s": 0.99, "p
 MIN_TAIL_SAMPLES = 100  # observations beyond a quantile that a meaningful estimate needs
 
 GIVEN_BY = ("gxsim run", "gxsim ledger")
-PeerName = Annotated[str, "Name of the peer", "Peer"]
 
 
 class LedgerChannelRow(Row, frozen=True):
@@ -93,24 +91,12 @@ class LedgerPauseRow(LedgerChannelRow, frozen=True):
 LEDGER_PAUSES = TableSchema.of(LedgerPauseRow, "ledger_pauses", given_by=GIVEN_BY)
 
 
-class PeerHeightRow(LedgerChannelRow, frozen=True):
-    """Blocks that each peer has committed, and by how many it is behind the orderers, at the end of each bin."""
-
-    peer: PeerName
-    time_s: Annotated[float, "When"]
-    height: Annotated[int, "Blocks that it has committed"]
-    behind: Annotated[int, "Blocks that the orderers have and the peer has not"]
-
-
-LEDGER_PEER_HEIGHTS = TableSchema.of(PeerHeightRow, "ledger_peer_heights", given_by=GIVEN_BY)
-
-
 class LedgerPeerRow(LedgerChannelRow, frozen=True):
     """Each peer of a channel: its height at the horizon; the most blocks it was behind the orderers (more than 2),
     from when to when, and the blocks per second it then committed.
     """
 
-    peer: PeerName
+    peer: Annotated[str, "Name of the peer", "Peer"]
     organisation: Annotated[str, "Organisation that runs it"]
     height: Annotated[int, "Blocks that it has committed at the end", "Height"]
     behind: Annotated[int, "Peak lag behind the orderers in blocks", "Max lag"]
@@ -198,26 +184,6 @@ def _to_cell(value: NDArray) -> Any:
     """Convert a numpy scalar to a Python number, or to None if it is NaN."""
     number = value.item()
     return None if number != number else number
-
-
-def peer_history(series: Sequence[LedgerSeries]) -> Table[PeerHeightRow]:
-    """Build the ``ledger_peer_heights`` table, with a row for each bin in which a peer committed a block or lagged."""
-    rows = []
-    for channel in series:
-        behind = channel.height - channel.peer_height
-        for number, peer in enumerate(channel.ledger.peers):
-            shown = np.flatnonzero((channel.peer_blocks[number] > 0) | (behind[number] > MAX_NORMAL_LAG_BLOCKS))
-            rows += [
-                PeerHeightRow(
-                    channel=channel.name,
-                    peer=peer,
-                    time_s=float(channel.time_s[i]),
-                    height=int(channel.peer_height[number, i]),
-                    behind=int(behind[number, i]),
-                )
-                for i in shown
-            ]
-    return LEDGER_PEER_HEIGHTS.build(rows)
 
 
 def peer_table(series: Sequence[LedgerSeries]) -> Table[LedgerPeerRow]:

@@ -23,13 +23,11 @@ class TableAttributes:
     bridged: DataFrame
     caches: DataFrame
     callers: DataFrame
-    capacity_range: DataFrame
     cause_groups: DataFrame
     causes: DataFrame
     checks: DataFrame
     claims: DataFrame
     clusters: DataFrame
-    commit_latency: DataFrame
     compared_pods: DataFrame
     connection_changes: DataFrame
     connection_errors: DataFrame
@@ -114,11 +112,9 @@ class TableAttributes:
     ledger_fit: DataFrame
     ledger_fit_rounds: DataFrame
     ledger_inputs: DataFrame
-    ledger_interruptions: DataFrame
     ledger_latency: DataFrame
     ledger_limit: DataFrame
     ledger_pauses: DataFrame
-    ledger_peer_heights: DataFrame
     ledger_peers: DataFrame
     ledger_saturation: DataFrame
     limits: DataFrame
@@ -167,7 +163,6 @@ class TableAttributes:
     plan_steps: DataFrame
     planned_moves: DataFrame
     planned_paths: DataFrame
-    pod_counts: DataFrame
     pod_security: DataFrame
     pods: DataFrame
     point_notes: DataFrame

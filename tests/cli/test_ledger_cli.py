@@ -53,7 +53,7 @@ def test_rates_of_ones_own_are_tried_instead_of_those_around_the_capacity(quiet:
     sweep = tables["ledger_saturation"]["columns"]
     assert sweep["offered_per_s"] == [50.0, 400.0]
     assert sweep["stage"] == ["", tables["ledger_capacity"]["columns"]["stage"][0]]
-    assert {"ledger", "ledger_latency", "ledger_peers", "ledger_peer_heights", "ledger_clients"} <= set(tables)
+    assert {"ledger", "ledger_latency", "ledger_peers", "ledger_clients"} <= set(tables)
 
 
 def test_a_model_without_a_ledger_is_refused(tmp_path: Path) -> None:

@@ -51,7 +51,6 @@ def test_json_has_every_table_and_the_same_bytes_each_time() -> None:
         "quorum_subsets",
         "quorum_domains",
         "quorum_worst_moment",
-        "commit_latency",
         "round_trips",
         "failover",
         "refused_connections",

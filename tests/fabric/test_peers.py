@@ -19,7 +19,7 @@ from gxsim.fabric.delivery import (
 from gxsim.fabric.leader_terms import LeaderTerms
 from gxsim.fabric.peers import Peers
 from gxsim.fabric.series import LedgerSeries, ledger_series
-from gxsim.fabric.tables import peer_history, peer_table
+from gxsim.fabric.tables import peer_table
 from gxsim.model.spec.ledger import Ledger, LedgerCosts, LedgerPatience
 from gxsim.util.kernels.uptime import ALWAYS, next_up
 from tests.reference import ledger as reference
@@ -145,8 +145,8 @@ def test_a_peer_that_was_away_catches_up_as_fast_as_it_commits() -> None:
     assert late["level_s"] == pytest.approx(900.0 + late["behind"] / gained, abs=15.0)
     assert late["catch_up_per_s"] == pytest.approx(1 / each_s, rel=0.35)
     assert rows["peer0-org1"]["behind_from_s"] is None
-    heights = [row for row in peer_history([series]).rows() if row["peer"] == "peer1-org2"]
-    assert max(row["behind"] for row in heights) == late["behind"]
+    behind = series.height - series.peer_height[list(series.ledger.peers).index("peer1-org2")]
+    assert behind.max() == late["behind"]
 
 
 @pytest.mark.slow

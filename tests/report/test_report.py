@@ -606,7 +606,7 @@ def test_the_page_of_an_earlier_run_does_not_stay(result: Result, tmp_path: Path
 def test_the_tables_of_an_earlier_run_do_not_stay_but_files_of_the_user_do(result: Result, tmp_path: Path) -> None:
     writing.write(result, tmp_path)
     (tmp_path / "tables" / "mine.csv").write_text("mine")
-    fewer = {name: table for name, table in result.tables.items() if name != "pod_counts"}
+    fewer = {name: table for name, table in result.tables.items() if name != "skews"}
     writing.write(replace(result, tables=fewer), tmp_path, page=False)
     assert {path.stem for path in (tmp_path / "tables").iterdir()} == {*fewer, "mine"}
 

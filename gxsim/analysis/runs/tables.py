@@ -160,7 +160,6 @@ TABLE_BUILDERS: dict[str, Callable[[RunTables], Table | Sequence[Table]]] = {
     "full_disks": _full_disks,
     "nodes": lambda run: node_table(run.state, run.load, tuple(run.sample_times_s)),
     "documented_load": lambda run: documented_load_table(run.state, run.load, run.case.model),
-    "pod_counts": lambda run: pod_count_table(run.timeline),
 }
 TABLE_NAMES = tuple(TABLE_BUILDERS)
 

@@ -13,14 +13,7 @@ from gxsim.fabric.saturation import LEDGER_SATURATION, saturation_sweep
 from gxsim.fabric.series import LedgerSeries, ledger_series
 from gxsim.fabric.sharing import share_peer_resources
 from gxsim.fabric.submitters import filter_by_path_health
-from gxsim.fabric.tables import (
-    client_table,
-    latency_table,
-    ledger_history,
-    pause_table,
-    peer_history,
-    peer_table,
-)
+from gxsim.fabric.tables import client_table, latency_table, ledger_history, pause_table, peer_table
 from gxsim.loader.case import Case
 from gxsim.model.base.table import Table
 from gxsim.model.spec.rates import write_rate
@@ -83,7 +76,7 @@ def simulate_ledgers(
         limits.append(limit_table(channel, write_rate(case.model, ledger)))
     if not series:
         return (), []
-    builders = (latency_table, ledger_history, pause_table, peer_table, peer_history, client_table)
+    builders = (latency_table, ledger_history, pause_table, peer_table, client_table)
     channels = [entry.channel for entry in series]
     inputs = input_table(case.model, [entry.ledger for entry in series])
     return tuple(series), [

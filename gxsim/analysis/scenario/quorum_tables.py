@@ -85,18 +85,6 @@ class QuorumSubsetRow(Row, frozen=True):
 QUORUM_SUBSETS = TableSchema.of(QuorumSubsetRow, "quorum_subsets", given_by=("gxsim run", "gxsim quorum"))
 
 
-class CommitLatencyRow(Row, frozen=True):
-    """Commit latency of each consensus group by leader."""
-
-    group: GroupName
-    leader: Annotated[str, "Member that leads"]
-    commit_s: Annotated[float | None, "Commit latency; inf if this member is down; empty if unknown"]
-    forwarded_s: Forwarded
-
-
-COMMIT_LATENCY = TableSchema.of(CommitLatencyRow, "commit_latency", given_by=("gxsim run", "gxsim quorum"))
-
-
 class RoundTripRow(Row, frozen=True):
     """Commit latency and failover time of each consensus group at several round-trip times."""
 
@@ -288,28 +276,6 @@ def subset_table(
             if count <= MAX_SUBSET_MEMBERS:
                 rows += _subset_rows(name, what, enumerate_all(node, up, needed), member_names, labels)
     return QUORUM_SUBSETS.build(rows)
-
-
-def latency_table(
-    groups: Sequence[Members], delays_s: PairMatrix, *, has_network: bool = True
-) -> Table[CommitLatencyRow]:
-    """Tabulate the commit latency with each member as leader, for direct and for forwarded writes."""
-    rows = []
-    for members in groups:
-        latencies_s = _commit_latencies_s(
-            group_profile(members.group), _member_delays_s(members, delays_s), members.up[0]
-        )
-        is_known = is_commit_latency_known(members, has_network=has_network)
-        rows += [
-            CommitLatencyRow(
-                group=members.group.name,
-                leader=name,
-                commit_s=_if_known(float(commit_s), is_known),
-                forwarded_s=_if_known(float(forwarded_s), is_known),
-            )
-            for name, commit_s, forwarded_s in zip(members.names, *latencies_s, strict=True)
-        ]
-    return COMMIT_LATENCY.build(rows)
 
 
 def round_trip_table(
@@ -506,7 +472,6 @@ def static_quorum_tables(
     return [
         CONSENSUS_GROUPS.deferred(lambda: group_table(groups, delays_s, streams, detected, has_network=has_network)),
         subset_table(groups, [node.name for node in state.nodes], detected),
-        latency_table(groups, delays_s, has_network=has_network),
         ROUND_TRIPS.deferred(lambda: round_trip_table(groups, networks, streams, has_network=has_network)),
     ]
 

@@ -25,7 +25,7 @@ from gxsim.simulation.results.job_pods import JobPods
 from gxsim.simulation.results.jobs import job_ends
 from gxsim.simulation.results.pod_reasons import PodReasons, owner_blocker, volume_blocker
 from gxsim.simulation.results.scalings import hpa_scaled_pods, resized_pods
-from gxsim.util.kernels.intervals import at, combine, count, steps
+from gxsim.util.kernels.intervals import combine, steps
 
 FOLLOWS_WITHIN_S = 600.0  # after a pod's deletion; the default progressDeadlineSeconds of a Deployment
 REPLACED_WITHIN_S = 1.0  # after a pod's deletion, if its controller still wants it
@@ -70,18 +70,6 @@ class PodFateRow(Row, frozen=True):
 
 
 PODS = TableSchema.of(PodFateRow, "pods", given_by=("gxsim run", "gxsim lose"))
-
-
-class PodCountRow(Row, frozen=True):
-    """Number of existing, Ready and actually serving pods over time."""
-
-    time_s: Annotated[float, "Time from which the counts apply"]
-    existing: Annotated[int, "Existing pods"]
-    believed_ready: Annotated[int, "Pods marked Ready"]
-    answering: Annotated[int, "Pods running on nodes that are up"]
-
-
-POD_COUNTS = TableSchema.of(PodCountRow, "pod_counts")
 
 
 def pod_table(timeline: Timeline, reasons: PodReasons, workloads: Container[str] | None = None) -> Table[PodFateRow]:
@@ -365,15 +353,3 @@ def _readiness(timeline: Timeline, row: int) -> Iterator[tuple[float, bool]]:
     for time_s in sorted(serving | ready):
         is_serving, is_ready = serving.get(time_s, is_serving), ready.get(time_s, is_ready)
         yield time_s, bool(is_serving and is_ready)
-
-
-def pod_count_table(timeline: Timeline) -> Table[PodCountRow]:
-    """Build the table ``pod_counts``: how many pods exist, are Ready and really serve, over time."""
-    changes = [timeline.changes(quantity) for quantity in ("pod_exists", "pod_ready", "pod_serving")]
-    grid = np.unique(np.concatenate([[0.0], *(change.times_s for change in changes)]))
-    counts = []
-    for change in changes:
-        times, rows, values = combine([(change.times_s, change.rows, change.values)], [0])
-        moments, _, step = steps(times, rows, values[:, 0] > 0)
-        counts.append(at(*count(moments, step), grid).astype(np.int64).tolist())
-    return POD_COUNTS.build(map(PodCountRow, grid.tolist(), *counts, strict=True))

@@ -9,7 +9,6 @@ import simpy
 from gxsim.analysis.scenario.quorum_tables import (
     failover_table,
     group_table,
-    latency_table,
     round_trip_table,
     subset_table,
 )
@@ -251,14 +250,13 @@ def test_a_member_that_does_not_run_is_lost_already() -> None:
     assert (row["members"], row["up"], row["nodes"], row["mean_gap_s"]) == (3, 2, 1, np.inf)
 
 
-def test_tables_have_a_row_for_each_subset_and_leader() -> None:
+def test_tables_have_a_row_for_each_subset_and_group() -> None:
     members = over_time([(0.0, "11111")])
     table = subset_table([members], ["a", "b", "c"])
     assert len(table) == 32 + 8
     assert table.columns["lost"][-1] == "a, b, c"
-    latencies = latency_table([members], DELAYS_S)
-    assert latencies.columns["commit_s"] == pytest.approx([0.009] * 5)
-    assert latencies.columns["forwarded_s"] == pytest.approx([0.014] * 5)
+    (group,) = group_table([members], DELAYS_S, Streams(1)).records()
+    assert (group.least_commit_s, group.most_commit_s, group.forwarded_s) == pytest.approx((0.009, 0.009, 0.014))
 
 
 @pytest.mark.slow

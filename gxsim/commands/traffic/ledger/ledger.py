@@ -28,7 +28,6 @@ from gxsim.fabric.caliper_fit import CaliperFit, fit_report
 from gxsim.fabric.capacity_tables import LEDGER_LIMIT
 from gxsim.fabric.elections import election_table
 from gxsim.fabric.inputs import LEDGER_INPUTS
-from gxsim.fabric.interruptions import interruption_table
 from gxsim.fabric.run_metrics import channel_metrics
 from gxsim.fabric.saturation import DURATION_S, LoadTestRow, saturation_sweep
 from gxsim.fabric.tables import get_channel_row
@@ -70,19 +69,16 @@ class LedgerAnswer(CommandResult):
 
     @property
     def tables(self) -> Mapping[str, Table]:
-        ledger_tables = {name: table for name, table in self.result.tables.items() if name.startswith("ledger")}
-        channels = [series.channel for series in self.result.ledgers]
-        ledger_tables |= tables_by_name(interruption_table(self.result.ledgers), election_table(channels))
-        by_graph = {name: self.result.tables[name] for name in ("failing", "health")}
-        ranges = {} if self.ranges is None else tables_by_name(self.ranges)
-        fitted = {} if self.fit is None else tables_by_name(*self.fit.tables)
-        return (
-            ledger_tables
-            | {self.saturation.name: self.saturation}
-            | by_graph
-            | ranges
-            | fitted
-            | tables_by_name(self.fixes)
+        of_run = self.result.tables
+        return tables_by_name(
+            *(table for name, table in of_run.items() if name.startswith("ledger")),
+            election_table([series.channel for series in self.result.ledgers]),
+            self.saturation,
+            of_run["failing"],
+            of_run["health"],
+            *(() if self.ranges is None else [self.ranges]),
+            *(self.fit.tables if self.fit else ()),
+            self.fixes,
         )
 
     @property

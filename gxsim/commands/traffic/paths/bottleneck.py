@@ -1,27 +1,12 @@
 """Say how sure the capacity of a run is: its range, and the steps whose number of processes could decide it."""
 
-from typing import Annotated
-
 from gxsim.analysis.scenario.traffic_problems import POOL_SEPARATOR
 from gxsim.analysis.utilisation.extrapolation import CapacityRange, find_capacity_range
 from gxsim.loader.case import Case
-from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.traffic.capacity import CPU
 from gxsim.traffic.results.saturation import SaturationRow
 from gxsim.traffic.topology.cgroups import Cgroup
 from gxsim.traffic.topology.routes import RouteStop
-
-
-class CapacityRangeRow(Row, frozen=True):
-    """The range of the bottleneck's saturation rate, if that lies far above the rate at which its cost was measured."""
-
-    measured_rate: Annotated[float, "Total requests per second during the measurement"]
-    low_rate: Annotated[float, "Low end of the range"]
-    saturation_rate: Annotated[float, "The estimate, as in the table saturation"]
-    high_rate: Annotated[float, "High end of the range"]
-
-
-CAPACITY_RANGE = TableSchema.of(CapacityRangeRow, "capacity_range", given_by=("gxsim paths",))
 
 
 def find_rate_range(case: Case, step: SaturationRow) -> CapacityRange | None:
@@ -30,11 +15,6 @@ def find_rate_range(case: Case, step: SaturationRow) -> CapacityRange | None:
         return None
     factor = case.cluster.load.steps.get(step.step.rpartition(POOL_SEPARATOR)[2]) or 1.0
     return find_capacity_range(step.saturation_rate, sum(users.rate for users in case.model.populations) / factor)
-
-
-def capacity_range_table(rates: CapacityRange) -> Table[CapacityRangeRow]:
-    """Tabulate *rates* in one row."""
-    return CAPACITY_RANGE.build([CapacityRangeRow(*rates)])
 
 
 def list_process_bound(stop: RouteStop, step: SaturationRow) -> list[Cgroup]:

@@ -23,7 +23,6 @@ from gxsim.analysis.scenario.request_rates import Rate, parse_rates
 from gxsim.analysis.targets.exceptions import ExceptionTracker
 from gxsim.analysis.targets.suite import Suite, SuiteInput, resolve_suite, with_suite
 from gxsim.commands.failures.run.run import scenario_advice, with_run_fixes
-from gxsim.commands.traffic.paths.bottleneck import CAPACITY_RANGE, capacity_range_table
 from gxsim.commands.traffic.paths.fixes import find_fixes
 from gxsim.commands.traffic.paths.local_routing import LocalRoutingTrial, find_local_candidates, try_local_routing
 from gxsim.commands.traffic.paths.simulate import PathsAnswer, simulate_paths
@@ -159,8 +158,6 @@ def paths(
         result = _add_comparison(result, _simulate_today(traced.with_seed(seed), namespace) if is_changed else result)
     else:
         result = replace(result, unproven_steps=find_unproven_steps(result.traffic))
-    if rates := result.capacity_range:
-        result = replace(result, tables={**result.tables, CAPACITY_RANGE.name: capacity_range_table(rates)})
     result = _add_objectives(result, meter, policy)
     is_failing = len(result.tables["request_failures"]) > 0
     advice = scenario_advice(result.case, result.health, advise=is_failing and advise)

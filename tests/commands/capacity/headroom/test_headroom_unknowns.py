@@ -90,13 +90,14 @@ def test_whatif_without_usage_does_not_know_whether_memory_runs_out(tmp_path: Pa
 
 @pytest.mark.slow
 def test_the_time_to_commit_is_unknown_without_a_network(tmp_path: Path) -> None:
-    tables = gxsim.quorum(scenario(tmp_path)).tables
-    assert set(tables["commit_latency"].columns["commit_s"]) == {None}
+    groups = gxsim.quorum(scenario(tmp_path)).tables["consensus_groups"].columns
+    assert {*groups["least_commit_s"], *groups["most_commit_s"]} == {None}
 
 
 @pytest.mark.slow
 def test_the_time_to_commit_is_known_with_a_network(tmp_path: Path) -> None:
-    commit_s = gxsim.quorum(scenario(tmp_path, model={"network": NETWORK})).tables["commit_latency"].columns["commit_s"]
+    groups = gxsim.quorum(scenario(tmp_path, model={"network": NETWORK})).tables["consensus_groups"].columns
+    commit_s = [*groups["least_commit_s"], *groups["most_commit_s"]]
     assert commit_s == pytest.approx([0.004] * len(commit_s), abs=0.0005)
 
 

@@ -8,6 +8,7 @@ import gxsim
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.commands.report.render import render
 from gxsim.fabric.elections import list_leaders
+from gxsim.fabric.interruptions import find_interruptions
 from gxsim.model.spec.fault import Fault, FaultSelector
 from gxsim.report.sections.channel_grids import LATENCY_CAVEAT, format_latency_range, latency_caveats
 from tests.support import builders
@@ -71,11 +72,11 @@ def fail_for_five_minutes(kind, action, **selector):
 )
 def test_reads_go_stale_while_ordering_continues(workload, stage, verdict):
     result = fail_for_five_minutes("PodChaos", "pod-failure", workloads=[workload])
-    longest = next(result.tables["ledger_interruptions"].rows())
-    assert (result.verdict, longest["stage"]) == (verdict, stage)
+    longest = find_interruptions(result.result.ledgers[0])[0]
+    assert (result.verdict, longest.stage) == (verdict, stage)
     assert 300 < result.result.ledgers[0].projector_lag_s.max() < 400
-    assert longest["backlog"] == pytest.approx(36 * (longest["to_s"] - longest["from_s"]), rel=0.05)
-    assert 0 < longest["catch_up_s"] < 300
+    assert longest.backlog == pytest.approx(36 * longest.pause.duration_s, rel=0.05)
+    assert 0 < longest.catch_up_s < 300
     assert ("still commits writes" if stage == "projector" else "unconfirmed") in render(result).headline
     assert set(result.impacts) <= set(result.result.impacts)
     assert workload.partition("/")[2] in advice(result, "To do")[0]
@@ -88,10 +89,10 @@ def test_a_harmless_fault_gets_no_advice_on_the_chaincode():
 
 def test_resubmitted_writes_are_not_lost_and_users_who_are_cut_off_add_no_backlog():
     result = fail_for_five_minutes("NodeChaos", "node-stop", nodes=["srv1089624"])
-    (series,), longest = result.result.ledgers, next(result.tables["ledger_interruptions"].rows())
+    (series,), longest = result.result.ledgers, find_interruptions(result.result.ledgers[0])[0]
     assert series.resubmitted == series.lost > 0
-    assert (result.verdict, longest["stage"]) == (Verdict.OUTAGE, "ordering")
-    assert longest["backlog"] == pytest.approx(27 * (longest["to_s"] - longest["from_s"]), rel=0.08)
+    assert (result.verdict, longest.stage) == (Verdict.OUTAGE, "ordering")
+    assert longest.backlog == pytest.approx(27 * longest.pause.duration_s, rel=0.08)
     assert_fits_screen(screen(result))
 
 

@@ -393,7 +393,7 @@ class TestInChromium:
 
     def test_the_slider_shows_the_nodes_at_its_moment(self, seen: dict[str, Any], result: Result) -> None:
         assert seen["down"] == {"before": [], "during": list(result.tables["node_losses"].columns["node"])}
-        assert seen["podsBefore"] == result.tables["pod_counts"].columns["existing"][0]
+        assert seen["podsBefore"] == result.timeline.at("pod_exists", 0.0).sum()
 
     def test_nothing_sticks_out_of_a_narrow_page(self, seen: dict[str, Any]) -> None:
         assert seen["overflow"] == 0
