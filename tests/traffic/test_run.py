@@ -14,7 +14,7 @@ from hypothesis import strategies as st
 from gxsim.analysis.scenario.data_plane import simulate_traffic
 from gxsim.analysis.scenario.result import Result
 from gxsim.analysis.scenario.simulate import simulate
-from gxsim.commands.traffic.paths.simulate import sweep_load
+from gxsim.commands.traffic.paths.simulate import sweep_paths
 from gxsim.errors import InvariantError, ScenarioError
 from gxsim.loader.case import Case
 from gxsim.model.base.table import Table
@@ -23,7 +23,7 @@ from gxsim.model.spec.users import Population, RateChange
 from gxsim.simulation.dependencies.delays import great_circle_km, node_delays, user_delays
 from gxsim.simulation.dependencies.health import Health
 from gxsim.traffic.capacity import compute_capacity
-from gxsim.traffic.results.tables import traffic_tables
+from gxsim.traffic.results.tables import load_latency_table, traffic_tables
 from gxsim.traffic.run import run_traffic
 from gxsim.traffic.simulated import Traffic
 from gxsim.traffic.topology.link_faults import LinkFaults
@@ -602,7 +602,7 @@ def test_saturation_names_the_bottleneck_and_latency_grows_towards_it(tmp_path: 
     (worst,) = rows(table, bottleneck=True)  # type: ignore[arg-type]
     assert (worst["step"], worst["saturation_rate"]) == ("default/back", pytest.approx(800.0))
     assert (worst["worst_node"], worst["rate_without_it"]) == ("two", 0.0)
-    curve = sweep_load(result.timeline, 1, traffic)
+    curve = load_latency_table(sweep_paths(result.timeline, 1, traffic))
     assert list(curve.columns["rate"]) == pytest.approx([80, 240, 400, 560, 640, 720, 760])
     assert curve.columns["mean_s"][-1] > 1.5 * curve.columns["mean_s"][0]
 

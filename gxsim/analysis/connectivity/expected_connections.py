@@ -168,10 +168,8 @@ def pairs_by_verdict(
     Pod-to-pod pairs are evaluated as one matrix. Pairs that involve a Service or an external host are evaluated singly.
     """
     sources, targets = sides
-    inside, direct = (
-        [party for party in sources if not party.is_outside],
-        [party for party in targets if not is_proxied(party)],
-    )
+    inside = [party for party in sources if not party.is_outside]
+    direct = [party for party in targets if not is_proxied(party)]
     if inside and direct:
         codes, ports = pod_port_matrix(connections.policies, inside, direct)
         for code, first, count in zip(*np.unique(codes, return_index=True, return_counts=True), strict=True):

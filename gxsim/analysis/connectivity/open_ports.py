@@ -19,6 +19,7 @@ from gxsim.model.k8s.network_policy import ADMIN, NAMESPACED
 from gxsim.simulation.dependencies.build import DNS_SERVICES
 from gxsim.simulation.dependencies.graph import NODE, Vertex, service_vertex
 from gxsim.simulation.dependencies.proxies import EXPOSED
+from gxsim.util.grouping import group_by
 
 CLOSED = OpenPorts(NO_PORTS, NO_PORTS)
 DNS_PORT = ServicePort(name="dns", port=53, target_port=53, protocol="UDP")
@@ -89,9 +90,7 @@ def uniform_blocks(codes: NDArray[np.integer]) -> Iterator[tuple[list[int], list
 
     Negative cells are skipped. The rows and columns need not be adjacent.
     """
-    equal_rows = defaultdict[bytes, list[int]](list)
-    for row in np.flatnonzero((codes >= 0).any(axis=1)).tolist():
-        equal_rows[codes[row].tobytes()].append(row)
+    equal_rows = group_by(np.flatnonzero((codes >= 0).any(axis=1)).tolist(), lambda row: codes[row].tobytes())
     blocks = defaultdict[tuple[bytes, int], list[int]](list)
     for rows in equal_rows.values():
         row_codes = codes[rows[0]]
@@ -187,9 +186,8 @@ class ConnectionEvaluator:
         number = next(
             (self.dns.ends[0].resolve_target_port(port) for port in ports if port.port == DNS_PORT.port), None
         )
-        arrives = pod_port_matrix(self.policies, sources, [self.dns]).where(PortSet.of("UDP", number or DNS_PORT.port))[
-            :, 0
-        ]
+        asked = PortSet.of("UDP", number or DNS_PORT.port)
+        arrives = pod_port_matrix(self.policies, sources, [self.dns]).where(asked)[:, 0]
         return ~arrives & np.array([self.parties.uses_cluster_dns(source) for source in sources], bool)
 
     def is_isolated(self, party: ConnectionPeer, side: str) -> bool:

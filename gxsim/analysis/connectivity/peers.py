@@ -21,6 +21,7 @@ from gxsim.model.k8s.pod import PodTemplate
 from gxsim.simulation.dependencies.build import uses_cluster_dns
 from gxsim.simulation.dependencies.graph import NODE, SERVICE, Vertex, service_vertex
 from gxsim.simulation.dependencies.workloads import POD, index_workloads, pod_workload_vertex, workloads_by_owner
+from gxsim.util.grouping import group_by
 
 ADDRESS = "Address"  # the kind of a host outside the cluster
 
@@ -39,12 +40,7 @@ class ConnectionPeer:
     @property
     def key(self) -> str:
         """The display name, such as ``shop/web``, ``shop/svc/cart``, ``node/worker-2`` or an address."""
-        kind, namespace, name = self.vertex
-        return (
-            ObjectTarget(kind=kind, name=name, namespace=namespace).qualified_name
-            if kind in (SERVICE, NODE)
-            else self.vertex.key
-        )
+        return _target(self.vertex).qualified_name if self.vertex.kind in (SERVICE, NODE) else self.vertex.key
 
     @property
     def is_outside(self) -> bool:
@@ -276,9 +272,7 @@ class PeerAbbreviator:
 
     def abbreviate(self, chosen: Iterable[ConnectionPeer]) -> Iterator[str]:
         """Yield the keys of *chosen*, with ``shop/*`` for a whole namespace and ``*/*`` for all workloads."""
-        by_namespace = defaultdict[str, list[ConnectionPeer]](list)
-        for party in chosen:
-            by_namespace[party.vertex.namespace].append(party)
+        by_namespace = group_by(chosen, lambda party: party.vertex.namespace)
         others = by_namespace.pop("", [])
         complete = {name for name, members in by_namespace.items() if len(members) == self._sizes[name]}
         if len(complete) == len(self._sizes) > 1:

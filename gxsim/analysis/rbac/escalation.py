@@ -39,6 +39,7 @@ from gxsim.kube.apiserver.pod_security import standard_from_labels
 from gxsim.loader.source_locations import ObjectField
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.rbac import ACCOUNT, GROUP, MASTERS, USER, Key, RbacSubject, parse_user_name
+from gxsim.util.grouping import group_by
 from gxsim.util.units import listed
 
 Vertex = Hashable
@@ -304,10 +305,8 @@ class EscalationGraph:
                 yield (NEW_POD, namespace), EscalationStep(ANY_NODE, sentence, (place,), cuts)
                 yield (OWNER, namespace), EscalationStep(ANY_NODE, sentence, (place,))
             if self.has_old_tokens:
-                yield (
-                    (SECRETS, namespace),
-                    EscalationStep((ACCOUNTS, namespace), "before 1.24, every ServiceAccount has a token Secret"),
-                )
+                sentence = "before 1.24, every ServiceAccount has a token Secret"
+                yield (SECRETS, namespace), EscalationStep((ACCOUNTS, namespace), sentence)
         for account in (subject for subject in self._subjects if subject.kind == ACCOUNT):
             yield (BOUND, account.namespace), EscalationStep(account)
             if account not in self._absent_accounts:
@@ -336,12 +335,8 @@ class EscalationGraph:
                 yield group, EscalationStep(group.account, sentence, places, (cut,) if is_user_workload else ())
             for name in sorted(name for name in group.secrets if (group.namespace, name) in self.token_secrets):
                 sentence = f"{subject} uses Secret {group.namespace}/{name}"
-                yield (
-                    group,
-                    EscalationStep(
-                        (SECRETS, group.namespace, name), sentence, (ObjectField(group.source, group.spec_path),)
-                    ),
-                )
+                place = ObjectField(group.source, group.spec_path)
+                yield group, EscalationStep((SECRETS, group.namespace, name), sentence, (place,))
             if group.access and (
                 group.pods or group.access.through or not self._enforces_pod_security(group.namespace)
             ):
@@ -357,18 +352,14 @@ class EscalationGraph:
             among = self.scheduled_among.get(group, frozenset())
             for node, is_real in group.nodes.items():
                 is_chosen = not is_real and group.workload[0] != "DaemonSet" and among != {node}
-                yield (
-                    (KUBELET, node),
-                    EscalationStep(group, f"node {node} runs {subject}", (ObjectField(group.source),), (), is_chosen),
-                )
+                sentence = f"node {node} runs {subject}"
+                yield (KUBELET, node), EscalationStep(group, sentence, (ObjectField(group.source),), (), is_chosen)
                 if group.access:
                     is_always_on_control_plane = node in among and all(
                         name in self.control_plane_nodes for name in among
                     )
-                    yield (
-                        (HOST, group),
-                        EscalationStep((NODE, node), by_placement=is_chosen and not is_always_on_control_plane),
-                    )
+                    by_placement = is_chosen and not is_always_on_control_plane
+                    yield (HOST, group), EscalationStep((NODE, node), by_placement=by_placement)
 
     def _node_edges(self) -> Iterator[tuple[Vertex, EscalationStep]]:
         """Yield (source, step) for the edges from nodes to their pods and to cluster-admin."""
@@ -376,10 +367,8 @@ class EscalationGraph:
         for nodes in dict.fromkeys(self.possible_nodes.values()):
             for name in sorted(nodes):
                 place = ObjectField(("Node", "", name))
-                yield (
-                    (ONE_OF, nodes),
-                    EscalationStep((NODE, name), f"its pods can be scheduled on node {name}", (place,)),
-                )
+                sentence = f"its pods can be scheduled on node {name}"
+                yield (ONE_OF, nodes), EscalationStep((NODE, name), sentence, (place,))
                 yield (KUBELET, name), EscalationStep((GUESTS, nodes))
         for name in (node.name for node in self.cluster.nodes):
             yield (NODE, name), EscalationStep((KUBELET, name))
@@ -474,11 +463,8 @@ class EscalationGraph:
         for action, which, words in ways:
             for grant in holder.allowing(action):
                 if not grant.rule.resource_names:
-                    yield (
-                        (which, grant.namespace),
-                        f"can {words} any ServiceAccount {_scope_phrase(grant.namespace)}",
-                        (grant,),
-                    )
+                    scope = _scope_phrase(grant.namespace)
+                    yield (which, grant.namespace), f"can {words} any ServiceAccount {scope}", (grant,)
                 for account in (
                     candidate for name in grant.rule.resource_names for candidate in self._accounts_named[name]
                 ):
@@ -552,11 +538,8 @@ class EscalationGraph:
             yield (NEW_POD, ""), "can rewrite any new pod with a mutating webhook", (grant,)
         for grant in holder.allowing(*privileges.EXEC.actions):
             if not grant.rule.resource_names:
-                yield (
-                    (PODS, grant.namespace),
-                    f"can exec into or change any pod {_scope_phrase(grant.namespace)}",
-                    (grant,),
-                )
+                words = f"can exec into or change any pod {_scope_phrase(grant.namespace)}"
+                yield (PODS, grant.namespace), words, (grant,)
             for name in grant.rule.resource_names:
                 for group, pod in self._generated_objects.pods(grant.namespace, name):
                     yield group, f"can exec into or change {pod}", (grant,)
@@ -590,10 +573,8 @@ class EscalationGraph:
         These are creating pods and updating a workload's pod template.
         """
         for grant in holder.allowing(*privileges.CREATE_PODS.actions):
-            yield (
-                grant.namespace,
-                ((NEW_POD, grant.namespace), f"can create pods {_scope_phrase(grant.namespace)}", (grant,)),
-            )
+            words = f"can create pods {_scope_phrase(grant.namespace)}"
+            yield grant.namespace, ((NEW_POD, grant.namespace), words, (grant,))
         for kind, action in privileges.UPDATE_WORKLOAD.items():
             for grant in holder.allowing(action):
                 for key, words in self._generated_objects.objects(kind, grant.namespace, grant.rule.resource_names):
@@ -622,10 +603,8 @@ class EscalationGraph:
     @cached_property
     def _accounts_named(self) -> Mapping[str, list[RbacSubject]]:
         """The ServiceAccounts of all namespaces, by name."""
-        accounts = defaultdict(list)
-        for subject in (subject for subject in self._subjects if subject.kind == ACCOUNT):
-            accounts[subject.name].append(subject)
-        return accounts
+        accounts = (subject for subject in self._subjects if subject.kind == ACCOUNT)
+        return group_by(accounts, lambda account: account.name)
 
 
 def _cost(step: EscalationStep) -> int:

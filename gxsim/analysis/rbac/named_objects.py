@@ -11,6 +11,7 @@ from typing import NamedTuple
 from gxsim.analysis.rbac.pod_groups import WorkloadPods
 from gxsim.model.k8s.cluster import Cluster, Workload
 from gxsim.model.k8s.rbac import Key
+from gxsim.util.grouping import group_by
 
 REPLICA_SET, REVISION = "ReplicaSet", "ControllerRevision"
 _LETTER = "[bcdfghjklmnpqrstvwxz2456789]"  # alphanums of k8s.io/apimachinery pkg/util/rand
@@ -43,12 +44,9 @@ class WorkloadObjectIndex:
         self._first = defaultdict[str, dict[str, WorkloadObject]](dict)
         self._named = defaultdict[tuple[str, str], list[WorkloadObject]](list)
         self._hashed = defaultdict[tuple[str, str], list[Key]](list)
-        self._groups_by_pod, self._groups_by_workload = (
-            defaultdict[str, list[WorkloadPods]](list),
-            defaultdict[str, list[WorkloadPods]](list),
-        )
+        self._groups_by_workload = group_by(groups, lambda group: group.workload[2])
+        self._groups_by_pod = defaultdict[str, list[WorkloadPods]](list)
         for group in groups:
-            self._groups_by_workload[group.workload[2]].append(group)
             for name in group.pods:
                 self._groups_by_pod[name].append(group)
         owners = {(pod.owner.kind, pod.template.namespace, pod.owner.name) for pod in cluster.pods if pod.owner}

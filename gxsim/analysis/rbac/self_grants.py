@@ -174,10 +174,8 @@ class SelfGrantClosure:
                     is_named = covers(change, [binding.name]) and covers(bind, [binding.role_name])
                     has_kinds = (binding.kind, binding.role_kind) == (binding_kind, kind)
                     if is_named and has_kinds and _all_apply_in(binding.namespace, (bind, change)):
-                        scope, rules = (
-                            BindingScope(binding.kind, binding.namespace),
-                            self._permissions.bound_rules(binding),
-                        )
+                        scope = BindingScope(binding.kind, binding.namespace)
+                        rules = self._permissions.bound_rules(binding)
                         yield SelfGrant(scope, rules, f"can add itself to {binding}", (bind, change))
 
     def _by_own_role(self, kind: str, escalate: Grant) -> Iterator[SelfGrant]:

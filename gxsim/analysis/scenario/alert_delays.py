@@ -6,20 +6,14 @@ Failures are identified by their start time. All bounds are (lower, upper) pairs
 import math
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Sequence
+from operator import attrgetter
 
 lazy from gxsim.monitoring.diagnosis.alert_tables import AlertRow
 
 type DelayGetter = Callable[[AlertRow], float | None]
 
-
-def get_firing_delay_s(alert: AlertRow) -> float:
-    """Return the time from the failure until *alert* fires."""
-    return alert.fires_after_s
-
-
-def get_notification_delay_s(alert: AlertRow) -> float | None:
-    """Return the time from the failure until *alert* is first sent, or None if it never is."""
-    return alert.notified_after_s
+get_firing_delay_s: DelayGetter = attrgetter("fires_after_s")
+get_notification_delay_s: DelayGetter = attrgetter("notified_after_s")  # None if the alert is never sent
 
 
 def cause_times_s(alert: AlertRow) -> tuple[float, ...]:

@@ -71,18 +71,14 @@ class AlertRuns:
 
     def outcomes(self, run: MonitoredRun) -> list[FailureOutcome]:
         """Return which alerts fired for each failure in *run*."""
-        return (
-            self.baseline.outcomes(MonitoringObservation(run, self.setup), self._replay_earlier_faults)
-            if run.timeline.fault_events
-            else []
-        )
+        if not run.timeline.fault_events:
+            return []
+        return self.baseline.outcomes(MonitoringObservation(run, self.setup), self._replay_earlier_faults)
 
     def find_absent_prometheus(self, run: MonitoredRun) -> tuple[AbsentPrometheus, ...]:
         """Return the Prometheus instances with rules that run neither in *run* nor in the baseline."""
-        with_rules, baseline = (
-            [prometheus for prometheus in self.setup.prometheuses if prometheus.groups],
-            self.baseline.watch.run,
-        )
+        with_rules = [prometheus for prometheus in self.setup.prometheuses if prometheus.groups]
+        baseline = self.baseline.watch.run
         absent = [
             prometheus
             for prometheus in with_rules

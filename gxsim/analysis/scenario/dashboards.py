@@ -24,6 +24,7 @@ from gxsim.monitoring.promql.series import Bools, Floats, QueryError
 from gxsim.monitoring.promql.syntax import find_selectors, parse
 from gxsim.simulation.results.nodes import NODES, initial_usage_coverage
 from gxsim.util.gc_tuning import collector_paused
+from gxsim.util.grouping import group_by
 from gxsim.util.units import listed
 
 MAX_NODES, MAX_PODS = 50, 500  # larger runs get a Focus; a pod's series cost about 1 ms
@@ -85,13 +86,10 @@ def evaluate_dashboards(result: Result, times_s: Floats) -> Dashboards:
     reader = _PanelEvaluator(
         scraped, times_s, downtimes_s, has_usage=not initial_usage_coverage(NODES.read(result.tables)).is_unknown
     )
-    graphs = [
-        (
-            dashboard,
-            [reader.evaluate(FOCUS_SUBSTITUTES.get(panel, panel) if focus else panel) for panel in dashboard.panels],
-        )
-        for dashboard in (LEDGER_DASHBOARDS if result.case.model.ledgers else CLUSTER_DASHBOARDS)
-    ]
+    graphs = []
+    for dashboard in LEDGER_DASHBOARDS if result.case.model.ledgers else CLUSTER_DASHBOARDS:
+        shown = (FOCUS_SUBSTITUTES.get(panel, panel) if focus else panel for panel in dashboard.panels)
+        graphs.append((dashboard, [reader.evaluate(panel) for panel in shown]))
     drawn = [graph for _, panels in graphs for graph in panels if graph.lines]
     return Dashboards(graphs, times_s, downtimes_s, [*scraped.notes, *_assumption_notes(scraped, drawn)], focus)
 
@@ -152,9 +150,7 @@ def select_lines(names: Sequence[str], values: Floats, panel: DashboardPanel) ->
     Equal series share a line, and the remainder is aggregated into one. Change is relative to the highest value, so a
     drop to 0 ranks first. A missing sample counts as 0 if other series have one.
     """
-    by_values = dict[bytes, list[int]]()
-    for row in sorted(range(len(names)), key=names.__getitem__):
-        by_values.setdefault(values[row].tobytes(), []).append(row)
+    by_values = group_by(sorted(range(len(names)), key=names.__getitem__), lambda row: values[row].tobytes())
     known = np.nan_to_num(values[:, ~np.isnan(values).all(axis=0)])
     change, highest = np.ptp(known, axis=1), known.max(axis=1)
     share = change / np.maximum(np.abs(known).max(axis=1), 10.0**-DECIMALS)
@@ -175,10 +171,8 @@ def _aggregate(values: Floats, rest: str) -> Floats:
 
 def name_series(labels: Sequence[Labels], values: Floats) -> tuple[list[str], Floats]:
     """Return a display name and the values of each series. Non-overlapping series with the same name are merged."""
-    by_name, named = dict[str, list[int]](), dict[str, Floats]()
-    for row, series_labels in enumerate(labels):
-        by_name.setdefault(_name(_without_address(series_labels)), []).append(row)
-    for name, rows in by_name.items():
+    named = dict[str, Floats]()
+    for name, rows in group_by(range(len(labels)), lambda row: _name(_without_address(labels[row]))).items():
         if (~np.isnan(values[rows])).sum(axis=0).max() > 1:
             named |= {_name(labels[row]): values[row] for row in rows}
         else:

@@ -3,7 +3,8 @@
 None of these feed back into the cluster. Requests and ledgers are costly, so they run only if the Scenario asks.
 """
 
-from dataclasses import dataclass
+from collections.abc import Iterable
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from gxsim.analysis.scenario.quorum_tables import static_quorum_tables
@@ -20,6 +21,11 @@ from gxsim.simulation.raft.history import LeaderHistory
 from gxsim.simulation.results.consensus import leader_table, write_gap_table
 from gxsim.traffic.results.connections import connection_table
 from gxsim.util.rng import Streams
+lazy from gxsim.analysis.scenario.channels import LEDGER_ASSUMPTIONS, simulate_ledgers
+lazy from gxsim.traffic.results.retried import bridged_tables
+lazy from gxsim.traffic.results.tables import traffic_tables
+lazy from gxsim.traffic.run import ASSUMPTIONS as TRAFFIC_ASSUMPTIONS
+lazy from gxsim.traffic.run import run_traffic
 
 if TYPE_CHECKING:
     from gxsim.fabric.series import LedgerSeries
@@ -37,6 +43,9 @@ class DataPlaneResult:
     assumptions: tuple[str, ...] = ()
     notes: tuple[Note, ...] = ()
 
+    def with_tables(self, *tables: Table, notes: Iterable[Note] = ()) -> DataPlaneResult:
+        return replace(self, tables=(*self.tables, *tables), notes=(*self.notes, *notes))
+
 
 def simulate_data_plane(case: Case, health: Health, streams: Streams, *, with_answers: bool = True) -> DataPlaneResult:
     """Simulate the consensus groups of *case*, and the traffic and ledgers that its Scenario asks for.
@@ -52,16 +61,9 @@ def simulate_data_plane(case: Case, health: Health, streams: Streams, *, with_an
         tables.append(connections)
     traffic = None
     if "traffic" in case.scenario.data_plane:
-        from gxsim.traffic.run import ASSUMPTIONS as TRAFFIC_ASSUMPTIONS  # deferred for a faster start-up
-
         traffic, request_tables = simulate_traffic(case, health, streams)
         tables, assumptions = [*tables, *request_tables], (*assumptions, *TRAFFIC_ASSUMPTIONS)
     if "ledger" in case.scenario.data_plane:
-        from gxsim.analysis.scenario.channels import (  # deferred: most runs have no ledger
-            LEDGER_ASSUMPTIONS,
-            simulate_ledgers,
-        )
-
         writes_s = traffic.writes_s if traffic else None
         ledgers, channel_tables = simulate_ledgers(case, health, histories, streams, writes_s)
         tables, assumptions = [*tables, *channel_tables], (*assumptions, *LEDGER_ASSUMPTIONS)
@@ -108,27 +110,13 @@ def simulate_consensus(
         return [], []
     delays_s = delays_by_region(case.model.network, state.nodes)
     histories = simulate_elections(timeline, groups, delays_s, streams)
-    return histories, [
+    tables: list[Table] = [
         leader_table(histories, timeline.horizon_s, has_network=case.model.network is not None),
         write_gap_table(histories, timeline.horizon_s),
-        *(
-            static_quorum_tables(case, state, [history.members for history in histories], streams)
-            if with_answers
-            else ()
-        ),
     ]
-
-
-def write_gap_tables(case: Case, timeline: Timeline, streams: Streams) -> list[Table]:
-    """Build only the table ``write_gaps``, or nothing if the Model has no consensus group."""
-    if not case.model.consensus_groups:
-        return []
-    delays_s = delays_by_region(case.model.network, timeline.state.nodes)
-    return [
-        write_gap_table(
-            simulate_elections(timeline, case.model.consensus_groups, delays_s, streams), timeline.horizon_s
-        )
-    ]
+    if with_answers:
+        tables += static_quorum_tables(case, state, [history.members for history in histories], streams)
+    return histories, tables
 
 
 def simulate_traffic(case: Case, health: Health, streams: Streams) -> tuple[Traffic, list[Table]]:
@@ -136,10 +124,6 @@ def simulate_traffic(case: Case, health: Health, streams: Streams) -> tuple[Traf
 
     Raise ScenarioError if the Model has no users or no paths.
     """
-    from gxsim.traffic.results.retried import bridged_tables  # deferred: most runs have no traffic
-    from gxsim.traffic.results.tables import traffic_tables
-    from gxsim.traffic.run import run_traffic
-
     timeline, clock_s = health.timeline, case.scenario.clock_s
     is_judged = any(map(is_objective, case.scenario.expect))
     traffic = run_traffic(

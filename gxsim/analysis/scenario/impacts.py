@@ -1,7 +1,6 @@
 """The impacts of a Scenario's run, from which its verdict follows."""
 
 import math
-from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 
@@ -34,9 +33,13 @@ from gxsim.simulation.reasons import Cause, Reason, ReasonCode
 from gxsim.simulation.results.connection_errors import connection_error_table
 from gxsim.simulation.results.jobs import JOBS
 from gxsim.simulation.results.services import SERVICES
-from gxsim.simulation.results.unrecovered import UNRECOVERED, UnrecoveredRow
+from gxsim.simulation.results.unrecovered import UNRECOVERED
 from gxsim.simulation.results.uptime import services_without_pods
 from gxsim.simulation.results.workloads import summarize_ready_pods
+from gxsim.util.grouping import group_by
+lazy from gxsim.analysis.scenario.channel_impacts import find_write_impacts
+lazy from gxsim.analysis.scenario.traffic_problems import all_users
+lazy from gxsim.fabric.backlog import STALLED
 lazy from gxsim.traffic.results.retried import BRIDGED
 lazy from gxsim.traffic.results.tables import TRAFFIC_OVER_TIME, TrafficIntervalRow
 
@@ -103,9 +106,7 @@ class _OutageImpacts:
         self.result, self.run, self.health = result, run, run.health
         self.statuses = result.beginning.services if result.beginning else {}
         self.explained_workloads = set[str]()  # their unready pods are given as the cause of an outage
-        self._unready = defaultdict[str, list[UnrecoveredRow]](list)
-        for pods in UNRECOVERED.read(result.tables):
-            self._unready[pods.workload].append(pods)
+        self._unready = group_by(UNRECOVERED.read(result.tables), lambda pods: pods.workload)
         self._services = {service.service: service for service in SERVICES.read(result.tables)}
         self._bridged = {path.path: path for path in BRIDGED.read(result.tables)} if "bridged" in result.tables else {}
         self._oom_killed = {
@@ -199,8 +200,6 @@ def _with_measured_outages(impacts: Sequence[Impact], result: Result, health: He
 
 
 def _with_simulated_stalls(impacts: Sequence[Impact], result: Result) -> list[Impact]:
-    from gxsim.fabric.backlog import STALLED  # start-up time: most runs have no ledger
-
     impacts = list(impacts)
     for series in result.ledgers:
         if not (longest := series.longest_pause(STALLED)):
@@ -222,16 +221,12 @@ def _with_simulated_stalls(impacts: Sequence[Impact], result: Result) -> list[Im
 
 def _with_write_impacts(impacts: Sequence[Impact], result: Result) -> list[Impact]:
     """Add what the simulated writes show, unless the dependency graph has found it already."""
-    from gxsim.analysis.scenario.channel_impacts import find_write_impacts  # start-up time: most runs have no ledger
-
     known = {(impact.object, impact.effect) for impact in impacts}
     measured = (impact for series in result.ledgers for impact in find_write_impacts(result, series))
     return [*impacts, *(impact for impact in measured if (impact.object, impact.effect) not in known)]
 
 
 def _with_failed_requests(impacts: Sequence[Impact], result: Result) -> Iterator[Impact]:
-    from gxsim.analysis.scenario.traffic_problems import all_users  # start-up time: most runs have no traffic
-
     for impact in impacts:
         if impact.is_down and impact.object.kind == ENTRY and (failing := _find_failing(result, [impact.name])):
             windows = np.array([(row.from_s, row.to_s) for row in failing])

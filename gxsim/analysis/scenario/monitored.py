@@ -7,7 +7,7 @@ from gxsim.analysis.base.result import tables_by_name
 from gxsim.analysis.inputs.input_summary import InputSummary, summarise_input
 from gxsim.analysis.runs.runner import RunSpec, SimulationStart, simulate_failures
 from gxsim.analysis.runs.tables import RunTables
-from gxsim.analysis.scenario import data_plane
+from gxsim.analysis.scenario.data_plane import DataPlaneResult, simulate_data_plane
 from gxsim.loader.case import Case
 from gxsim.model.prometheus.prometheus import MonitoringSetup
 from gxsim.monitoring.base.run import MonitoredRun
@@ -20,9 +20,7 @@ def simulate_for_monitoring(start: Case | SimulationStart, spec: RunSpec | None 
     spec = spec or RunSpec.from_scenario(case.scenario)
     run = next(simulate_failures(start, (), [spec], every_job=True))
     tables = RunTables(case, run.timeline)
-    return build_monitored_run(
-        case, tables, data_plane.simulate_data_plane(case, tables.health, run.streams, with_answers=False)
-    )
+    return build_monitored_run(case, tables, simulate_data_plane(case, tables.health, run.streams, with_answers=False))
 
 
 def summarise_monitored_input(start: SimulationStart, setup: MonitoringSetup) -> InputSummary:
@@ -35,7 +33,7 @@ def summarise_monitored_input(start: SimulationStart, setup: MonitoringSetup) ->
     )
 
 
-def build_monitored_run(case: Case, tables: RunTables, results: data_plane.DataPlaneResult) -> MonitoredRun:
+def build_monitored_run(case: Case, tables: RunTables, results: DataPlaneResult) -> MonitoredRun:
     """Combine a run's *tables* and its data plane *results* into the input of the monitoring simulation."""
     all_tables = ChainMap(tables_by_name(*results.tables), tables)  # type: ignore[arg-type]  # never written to
     return MonitoredRun(

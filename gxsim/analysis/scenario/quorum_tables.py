@@ -150,14 +150,10 @@ WORST_MOMENT = TableSchema.of(WorstMomentRow, "quorum_worst_moment", given_by=("
 
 
 class DetectedGroup(NamedTuple):
-    """A datastore recognised by its image. Its timers are unknown; *node* and *up* have one entry per member."""
+    """The *voters* of a datastore whose *software* is recognised by its image. Its timers are unknown."""
 
-    name: str
+    voters: Voters
     software: str
-    members: tuple[str, ...]
-    node: NDArray
-    up: NDArray
-    needed: int = 0  # for a quorum, if that is no majority
 
 
 def group_table(
@@ -196,14 +192,14 @@ def group_table(
                 assumes=_assumptions(profile, has_network),
             )
         )
-    for group in detected:
+    for voters, software in detected:
         rows.append(
             ConsensusGroupRow(
-                group=group.name,
-                protocol=group.software,
+                group=voters.group,
+                protocol=software,
                 heartbeat_s=None,
                 election_timeout_s=None,
-                **_tolerance_columns(group.node, group.up, group.needed),
+                **_tolerance_columns(voters.node, voters.up, voters.needed),
                 least_commit_s=None,
                 most_commit_s=None,
                 forwarded_s=None,
@@ -266,15 +262,15 @@ def subset_table(
     """
     rows = list[QuorumSubsetRow]()
     placements = [(members.group.name, members.names, members.node[0], members.up[0], 0) for members in groups]
-    placements += [(group.name, group.members, group.node, group.up, group.needed) for group in detected]
+    placements += [(voters.group, voters.names, voters.node, voters.up, voters.needed) for voters, _ in detected]
     for name, member_names, node, up, needed in placements:
         labels = [node_names[row] for row in _member_nodes(node)]
-        for what, count, enumerate_all in (
-            ("members", len(node), member_subsets),
-            ("nodes", len(labels), node_subsets),
-        ):
-            if count <= MAX_SUBSET_MEMBERS:
-                rows += _subset_rows(name, what, enumerate_all(node, up, needed), member_names, labels)
+        if len(node) <= MAX_SUBSET_MEMBERS:
+            subsets = member_subsets(node, up, needed)
+            rows += _subset_rows(name, "members", subsets, subsets.lost, member_names)
+        if len(labels) <= MAX_SUBSET_MEMBERS:
+            subsets = node_subsets(node, up, needed)
+            rows += _subset_rows(name, "nodes", subsets, subsets.nodes_lost, labels)
     return QUORUM_SUBSETS.build(rows)
 
 
@@ -437,10 +433,9 @@ def _quantile(values_s: NDArray, p: float) -> float:
 
 
 def _subset_rows(
-    group: str, what: str, subsets: FailureSubsets, names: Sequence[str], nodes: Sequence[str]
+    group: str, what: str, subsets: FailureSubsets, lost: NDArray, labels: Sequence[str]
 ) -> list[QuorumSubsetRow]:
-    """Build one row per subset of failed members or nodes, as *what* specifies."""
-    lost, labels = (subsets.lost, names) if what == "members" else (subsets.nodes_lost, nodes)
+    """Build one row per subset of failed members or nodes. *lost* masks the *labels* that fail in each."""
     return [
         QuorumSubsetRow(
             group=group,

@@ -1,13 +1,11 @@
 """Collect the series that Grafana would read during a run, from the cluster's main Prometheus."""
 
-from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from functools import cached_property, partial
 
 from gxsim.analysis.scenario.result import Result
 from gxsim.model.base.notes import ASSUMED, LEFT_OUT, NoGap, Note
-from gxsim.model.prometheus.labels import Labels
 from gxsim.model.prometheus.prometheus import Prometheus, ScrapeConfig
 from gxsim.monitoring.base.exporter import Exporter
 from gxsim.monitoring.base.focus import SeriesFocus
@@ -19,6 +17,7 @@ from gxsim.monitoring.scrape.sampling import merge_series
 from gxsim.monitoring.scrape.scraped import ScrapedReplica
 from gxsim.monitoring.scraper import UP, scrape_run
 from gxsim.simulation.dependencies.health import Health
+from gxsim.util.grouping import group_by
 from gxsim.util.units import listed
 
 
@@ -119,7 +118,5 @@ def _replica_notes(replicas: Sequence[ScrapedReplica], others: Sequence[str]) ->
 
 def _merge_series(stores: Sequence[SeriesStore], name: str) -> Iterator[TimeSeries]:
     """Yield the series of the metric *name* from all *stores*, merging those with equal labels."""
-    parts = defaultdict[Labels, list[TimeSeries]](list)
-    for series in (series for store in stores for series in store.series_named(name)):
-        parts[series.labels].append(series)
+    parts = group_by((series for store in stores for series in store.series_named(name)), lambda series: series.labels)
     return map(merge_series, parts.values())

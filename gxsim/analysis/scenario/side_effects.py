@@ -47,11 +47,13 @@ from gxsim.simulation.results.lags import LAGS, PROJECTIONS, WRITES
 from gxsim.simulation.results.pods import NOT_RECOVERED, PODS
 from gxsim.simulation.results.quorum import QUORUM
 from gxsim.simulation.results.rollouts import last_rollouts, stalled_rollouts
-from gxsim.simulation.results.scalings import SCALINGS, ScalingRow
+from gxsim.simulation.results.scalings import SCALINGS
 from gxsim.simulation.results.services import SERVICES
 from gxsim.simulation.results.unrecovered import UNRECOVERED, UnrecoveredRow
 from gxsim.simulation.results.workloads import SKEWS, WORKLOADS
 from gxsim.traffic.results.connections import CONNECTIONS
+from gxsim.util.grouping import group_by
+lazy from gxsim.analysis.scenario.traffic_problems import POOL_SEPARATOR, all_users, find_problems
 lazy from gxsim.monitoring.diagnosis.target_table import SCRAPE_TARGETS
 lazy from gxsim.traffic.results.tables import ALL, FAILURES, PATHS, PathRow
 
@@ -194,20 +196,13 @@ def _rollouts(result: Result) -> Iterator[Impact]:
         if worst > skew.max_skew:
             seed = in_all_runs.high_seed if in_all_runs and worst > skew.skew else None
             payload = Skew(worst, skew.max_skew, skew.topology_key, seed)
-            yield Impact(
-                object_ref(skew.workload),
-                Effect.SKEWED,
-                payload=payload,
-                extra_details=structs.asdict(skew) | {"skew": worst},
-            )
+            details = structs.asdict(skew) | {"skew": worst}
+            yield Impact(object_ref(skew.workload), Effect.SKEWED, payload=payload, extra_details=details)
 
 
 def _autoscalers(result: Result) -> Iterator[Impact]:
     """Yield an impact for each workload that an HPA scales, as a warning if it cannot scale far enough."""
-    by_workload = defaultdict[str, list[ScalingRow]](list)
-    for scaling in SCALINGS.read(result.tables):
-        by_workload[scaling.workload].append(scaling)
-    for workload, scalings in by_workload.items():
+    for workload, scalings in group_by(SCALINGS.read(result.tables), lambda scaling: scaling.workload).items():
         sizes = [scalings[0].replicas_before, *(scaling.replicas for scaling in scalings)]
         pending = [scaling.why_pending for scaling in scalings if scaling.pending]
         wanted = [scaling.recommended for scaling in scalings if scaling.limited_by == MAX_REPLICAS]
@@ -281,9 +276,6 @@ def _requests(result: Result) -> Iterator[Impact]:
     """Yield the failures and the slowdown of the simulated requests, compared with the time before the faults."""
     if "paths" not in result.tables:
         return
-    # Start-up time: most runs have no traffic.
-    from gxsim.analysis.scenario.traffic_problems import POOL_SEPARATOR, all_users, find_problems
-
     for problem in find_problems(result.tables, result.case.scenario.clock_s, result.state):
         step = object_ref(problem.step.rpartition(POOL_SEPARATOR)[2], SERVICE)
         payload = TrafficProblem(problem.kind, problem.fix)

@@ -2,7 +2,7 @@
 
 import math
 from collections import ChainMap
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Container, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property, partial
 from itertools import chain
@@ -19,8 +19,8 @@ from gxsim.analysis.outage.observed_run import ObservedRun
 from gxsim.analysis.runs.runner import CompletedRun, RunSpec, SimulationStart, simulate_failures
 from gxsim.analysis.runs.seeds import check_runs, start_extra_runs
 from gxsim.analysis.runs.tables import TABLE_NAMES, RunTables
-from gxsim.analysis.scenario import data_plane
 from gxsim.analysis.scenario.data_loss import WRITES_LOST, check_restores, writes_lost_table
+from gxsim.analysis.scenario.data_plane import DataPlaneResult, simulate_consensus, simulate_data_plane
 from gxsim.analysis.scenario.downtimes import DOWNTIMES, reads_downtimes
 from gxsim.analysis.scenario.expectations import ExpectationResult, evaluate_expectations
 from gxsim.analysis.scenario.failure_headroom import node_failure_headroom
@@ -56,6 +56,13 @@ from gxsim.simulation.results.scope import NamespaceScope, resolve_scope
 from gxsim.simulation.results.unrecovered import UNRECOVERED, UnrecoveredRow
 from gxsim.util.rng import Streams
 from gxsim.version import VERSION
+lazy from gxsim.analysis.advice.pending_fixes import unrecovered_with_fixes
+lazy from gxsim.analysis.outage.denied_connections import denied_connections_table
+lazy from gxsim.analysis.scenario.alert_runs import AlertRuns
+lazy from gxsim.analysis.scenario.monitored import build_monitored_run
+lazy from gxsim.monitoring.config.monitoring_setup import monitoring_setup
+lazy from gxsim.monitoring.diagnosis.alert_tables import alert_tables, attribution_notes
+lazy from gxsim.monitoring.diagnosis.target_table import scrape_targets
 
 ASSUMPTIONS = (
     "The control plane needs a quorum of its consensus group: the Model's, or else the nodes with the label "
@@ -183,9 +190,8 @@ class LazyRun(Mapping[str, Table]):
         self.case = self.start.case
         self.run = _simulate_faults(self.start, None, awaits_restore=awaits_restore)
         self.cluster_tables = RunTables(self.case, self.run.timeline)
-        self.notes: tuple[Note, ...] = (
-            self.replay_results.notes if case.scenario.replay else ()
-        )  # the data plane adds more
+        # The data plane adds more notes.
+        self.notes: tuple[Note, ...] = self.replay_results.notes if case.scenario.replay else ()
 
     def summarise(self) -> InputSummary:
         """Summarise the input, with the notes of the tables that were read so far."""
@@ -199,13 +205,9 @@ class LazyRun(Mapping[str, Table]):
     @cached_property
     def _data_plane_tables(self) -> dict[str, Table]:
         """The tables of consensus groups, traffic, ledgers and alerts. Reading this simulates them."""
-        run, with_answers = (
-            self.cluster_tables,
-            any(expectation.measure in CONSENSUS_METRICS for expectation in self.case.scenario.expect),
-        )
-        results = data_plane.simulate_data_plane(self.case, run.health, self.run.streams, with_answers=with_answers)
-        results = _add_scrape_targets(run, _add_alert_tables(self.start, run, results))
-        results = _add_writes_lost(self.start, run, results)
+        run, with_answers = self.cluster_tables, _expects(self.case, CONSENSUS_METRICS)
+        results = simulate_data_plane(self.case, run.health, self.run.streams, with_answers=with_answers)
+        results = _add_writes_lost(self.start, run, _add_monitoring_tables(self.start, run, results))
         self.notes += results.notes
         return tables_by_name(*results.tables)
 
@@ -261,7 +263,7 @@ def _measure_seed(case: Case, scope: NamespaceScope, seed: int, *, awaits_restor
         timeline = run.run.timeline
         if case.scenario.expect:
             return _RunSummary.from_run(run, evaluate_expectations(case.scenario.expect, run, scope), timeline)
-        gaps = tables_by_name(*data_plane.write_gap_tables(case, timeline, run.run.streams))
+        gaps = tables_by_name(*simulate_consensus(case, timeline, run.run.streams, with_answers=False)[1])
         return _RunSummary.from_run(ChainMap(gaps, run.cluster_tables), (), timeline)  # type: ignore[arg-type]  # never written to
 
 
@@ -290,58 +292,29 @@ def _simulate_faults(
     return next(simulate_failures(start, (), [spec], progress=progress, every_job=True))
 
 
-def _add_alert_tables(
-    start: SimulationStart, tables: RunTables, results: data_plane.DataPlaneResult
-) -> data_plane.DataPlaneResult:
-    """Add the tables and notes of ``gxsim alerts`` to *results*, if an expectation reads them."""
+def _expects(case: Case, measures: Container[str]) -> bool:
+    return any(expectation.measure in measures for expectation in case.scenario.expect)
+
+
+def _add_monitoring_tables(start: SimulationStart, tables: RunTables, results: DataPlaneResult) -> DataPlaneResult:
+    """Add the tables and notes on alerts and on scrape targets to *results*, if an expectation reads them."""
     case = start.case
-    if not any(expectation.measure in ALERT_METRICS for expectation in case.scenario.expect):
-        return results
-    from gxsim.analysis.scenario.alert_runs import AlertRuns
-    from gxsim.analysis.scenario.monitored import build_monitored_run
-    from gxsim.monitoring.diagnosis.alert_tables import (  # deferred: most runs have no alerting rule
-        alert_tables,
-        attribution_notes,
-    )
-
-    runs = AlertRuns(start, case.scenario.horizon_s)
-    alerting = alert_tables(runs.baseline, runs.outcomes(build_monitored_run(case, tables, results)))
-    notes = (*results.notes, *attribution_notes(tables_by_name(*alerting)["alerts"]), *runs.notes)
-    return replace(results, tables=(*results.tables, *alerting), notes=notes)
+    if _expects(case, ALERT_METRICS):
+        runs = AlertRuns(start, case.scenario.horizon_s)
+        alerting = alert_tables(runs.baseline, runs.outcomes(build_monitored_run(case, tables, results)))
+        attribution = attribution_notes(tables_by_name(*alerting)["alerts"])
+        results = results.with_tables(*alerting, notes=(*attribution, *runs.notes))
+    if _expects(case, [SCRAPE_METRIC]):
+        table, notes = scrape_targets(build_monitored_run(case, tables, results), monitoring_setup(case))
+        results = replace(results.with_tables(table), notes=tuple(dict.fromkeys((*results.notes, *notes))))
+    return results
 
 
-def _add_writes_lost(
-    start: SimulationStart, tables: RunTables, results: data_plane.DataPlaneResult
-) -> data_plane.DataPlaneResult:
+def _add_writes_lost(start: SimulationStart, tables: RunTables, results: DataPlaneResult) -> DataPlaneResult:
     """Add the table ``writes_lost`` to *results*, if an expectation reads it."""
-    if not any(expectation.measure == WRITES_LOST.name for expectation in start.case.scenario.expect):
+    if not _expects(start.case, [WRITES_LOST.name]):
         return results
-    return replace(results, tables=(*results.tables, writes_lost_table(ObservedRun(start, tables.health, 0.0))))
-
-
-def _add_scrape_targets(tables: RunTables, results: data_plane.DataPlaneResult) -> data_plane.DataPlaneResult:
-    """Add the table ``scrape_targets`` and its notes to *results*, if an expectation reads it."""
-    case = tables.case
-    if not any(expectation.measure == SCRAPE_METRIC for expectation in case.scenario.expect):
-        return results
-    from gxsim.analysis.scenario.monitored import build_monitored_run
-    from gxsim.monitoring.config.monitoring_setup import monitoring_setup  # deferred: rarely needed
-    from gxsim.monitoring.diagnosis.target_table import scrape_targets
-
-    table, notes = scrape_targets(build_monitored_run(case, tables, results), monitoring_setup(case))
-    return replace(results, tables=(*results.tables, table), notes=tuple(dict.fromkeys((*results.notes, *notes))))
-
-
-def _add_denied_connections(tables: RunTables, results: data_plane.DataPlaneResult) -> data_plane.DataPlaneResult:
-    """Add the table ``refused_connections`` and its notes to *results*, if the run has NetworkPolicies."""
-    if not tables.health.denials:
-        return results
-    from gxsim.analysis.outage.denied_connections import (
-        denied_connections_table,  # deferred: most runs have no policy
-    )
-
-    table, notes = denied_connections_table(tables.case, tables.health)
-    return replace(results, tables=(*results.tables, table), notes=(*results.notes, *notes))
+    return results.with_tables(writes_lost_table(ObservedRun(start, tables.health, 0.0)))
 
 
 def _simulate_scenario(
@@ -364,11 +337,13 @@ def _build_result(start: SimulationStart, run: CompletedRun, namespace: str) -> 
         scheduled, _ = build_initial_state(case, None, tie_breaker(case, Streams(seed)))
         initial_tables.append(placement_table(start.state, scheduled))
     run_tables = RunTables(case, run.timeline)
-    results = _add_alert_tables(start, run_tables, data_plane.simulate_data_plane(case, run_tables.health, run.streams))
-    results = _add_denied_connections(run_tables, _add_scrape_targets(run_tables, results))
+    results = _add_monitoring_tables(start, run_tables, simulate_data_plane(case, run_tables.health, run.streams))
+    if run_tables.health.denials:
+        denied, notes = denied_connections_table(case, run_tables.health)
+        results = results.with_tables(denied, notes=notes)
     results = _add_writes_lost(start, run_tables, results)
     if len(pauses := pauses_table(ObservedRun(start, run_tables.health, 0.0))):
-        results = replace(results, tables=(*results.tables, pauses))
+        results = results.with_tables(pauses)
     case = with_monitoring_notes(case)
     summary = summarise_input(case, start.state).with_notes(missing_storage_class_notes(case.cluster, run.state))
     summary = summary.with_notes(removed_member_notes(run.state, case.model))
@@ -376,16 +351,13 @@ def _build_result(start: SimulationStart, run: CompletedRun, namespace: str) -> 
     summary = summary.with_notes((*results.notes, *(replayed.notes if replayed else ())))
     summary = summary.with_run(run_tables.health, has_outage=len(run_tables["failing"]) > 0, namespace=namespace)
     summary = replace(summary, one_run=SingleRun(seed, "run") if scenario.faults else None)
-    tables = {
-        table.name: table
-        for table in (
-            *(run_tables[name] for name in TABLE_NAMES),
-            *pool_tables(run.state),
-            *(replayed.tables.values() if replayed else ()),
-            *initial_tables,
-            *results.tables,
-        )
-    }
+    tables = tables_by_name(
+        *(run_tables[name] for name in TABLE_NAMES),
+        *pool_tables(run.state),
+        *(replayed.tables.values() if replayed else ()),
+        *initial_tables,
+        *results.tables,
+    )
     tables[UNRECOVERED.name] = _add_remedies(tables[UNRECOVERED.name], run, case)
     return Result(
         case=case,
@@ -412,11 +384,7 @@ def _build_result(start: SimulationStart, run: CompletedRun, namespace: str) -> 
 
 
 def _add_remedies(unrecovered: Table[UnrecoveredRow], run: CompletedRun, case: Case) -> Table[UnrecoveredRow]:
-    if not len(unrecovered):
-        return unrecovered
-    from gxsim.analysis.advice.pending_fixes import unrecovered_with_fixes  # deferred for a faster start-up
-
-    return unrecovered_with_fixes(unrecovered, run.state, case)
+    return unrecovered_with_fixes(unrecovered, run.state, case) if len(unrecovered) else unrecovered
 
 
 def _read_replay(start: SimulationStart, timeline: Timeline) -> ReplayResults:

@@ -22,6 +22,7 @@ from gxsim.traffic.results.overloads import BRIEF_S, OVERLOADS, RETRIES, StepOve
 from gxsim.traffic.results.saturation import SATURATION, SaturationRow
 from gxsim.traffic.results.tables import ALL, PATHS, STATIONS, PathRow, StationRow, TrafficIntervalRow, WaterfallRow
 from gxsim.traffic.topology.configured_load import BURST, PROFILE, TRACE
+from gxsim.util.grouping import group_by
 from gxsim.util.units import approximate_duration, counted, human_duration, listed, plural, time_of_day
 
 Tables = Mapping[str, Table]
@@ -161,7 +162,8 @@ def _can_add_replicas(state: ClusterState, pod: int | None) -> bool:
 def _capacity_fix(step: StepOverloadRow | SaturationRow, state: ClusterState | None) -> str:
     """Say what the busiest pod of *step* needs to serve the offered rate."""
     if step.limit == MAX_CONNECTIONS:
-        return _connections_fix(step.step)
+        caller, _, database = step.step.rpartition(POOL_SEPARATOR)
+        return f"Raise max_connections of {database}, or {'shrink the' if caller else 'use'} connection pools."
     assert step.pod_servers is not None  # only an assumed capacity lacks them
     needed = step.pod_servers * step.offered_rate / (step.saturation_rate or 1.0)
     name = step_name(step.step)
@@ -186,11 +188,6 @@ def _capacity_fix(step: StepOverloadRow | SaturationRow, state: ClusterState | N
     if step.limit == POOL:
         return f"Raise the {name} above {counted(math.floor(needed + 1e-9), 'connection')}."
     return f"Raise the concurrency (servers) of {name} above {math.floor(needed + 1e-9)} per pod{or_replicas}."
-
-
-def _connections_fix(step: str) -> str:
-    caller, _, database = step.rpartition(POOL_SEPARATOR)
-    return f"Raise max_connections of {database}, or {'shrink the' if caller else 'use'} connection pools."
 
 
 def _growing_queues(tables: Tables, overloaded: set[str]) -> Iterator[Problem]:
@@ -287,9 +284,7 @@ def _pre_stop_fix(caller: CallerRow) -> str:
 
 def _cold_caches(tables: Tables) -> Iterator[Problem]:
     """Yield a problem for each cache that restarts, with the time that it takes to warm up."""
-    all_starts = CACHES.read(tables)
-    for step in dict.fromkeys(start.step for start in all_starts):
-        starts = [start for start in all_starts if start.step == step]
+    for step, starts in group_by(CACHES.read(tables), lambda start: start.step).items():
         if starts[0].pages is None:
             text = f"Cache {step} restarts and is assumed to be warm at once (pages is not set)."
         elif max(starts, key=lambda start: start.empty_s).warm_s is None:
@@ -306,10 +301,9 @@ def _amplified_calls(tables: Tables) -> Iterator[Problem]:
     rates = {phase.phase: phase.rate for phase in PATHS.read(tables) if phase.path == ALL}
     stations = [station for station in STATIONS.read(tables) if rates.get(station.phase)]
     usual = {step.step: step.visits_per_request for step in SATURATION.read(tables)}
-    for step in dict.fromkeys(station.step for station in stations if POOL_SEPARATOR not in station.step):
-        phases = [station for station in stations if station.step == step]
+    for step, phases in group_by(stations, lambda station: station.step).items():
         failing = [phase for phase in phases if _attempts_per_s(phase) > phase.visits_per_second]
-        if not failing:
+        if POOL_SEPARATOR in step or not failing:
             continue
         worst = max(failing, key=_attempts_per_s)
         per_request = _attempts_per_s(worst) / rates[worst.phase]

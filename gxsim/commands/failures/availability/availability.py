@@ -340,18 +340,9 @@ def _list_tied_parts(result: Availability) -> list[str]:
     return [worst, *(part for part, share in shares.items() if share >= least)]
 
 
-def solve_tractable_subjects(system: FaultTree) -> dict[str, ExactSolution]:
-    """Solve each subject of *system* exactly, and return the results by subject. Oversized subjects are omitted."""
-    return {
-        key: result
-        for key, result in solve_each(system, MAX_CUT_SET_ORDER).items()
-        if isinstance(result, ExactSolution)
-    }
-
-
 def _solve_or_approximate(system: FaultTree) -> dict[str, ExactSolution | RareEventApproximation]:
     """Solve each subject exactly, or else by the rare-event approximation. Omit those for which both fail."""
-    exact = solve_tractable_subjects(system)
+    exact = solve_each(system, MAX_CUT_SET_ORDER)
     solved = {gate: exact.get(key) for key, gate in system.subjects.items()}
     causes = {
         key: exact.get(key) or approximate(system, key, MAX_CUT_SET_ORDER, solved=solved) for key in system.subjects

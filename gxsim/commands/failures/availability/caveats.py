@@ -170,14 +170,11 @@ def find_colocations(single_failures: SingleFailures) -> Iterator[Colocation]:
         )
         nodes = {replica.pod: int(single_failures.state.pod_node[replica.pod]) for replica in replicas}
         fatal_today = fatal_parts(nodes.values(), spare)
-        for part in sorted(
-            {part for replica in replicas for part in single_failures.events.moving.get(replica, ())} - fatal_today
-        ):
+        moving = {part for replica in replicas for part in single_failures.events.moving.get(replica, ())}
+        for part in sorted(moving - fatal_today):
             recovery = single_failures.observed[part]
-            if (
-                newly_fatal := fatal_parts((recovery.moved.get(pod, node) for pod, node in nodes.items()), spare)
-                - fatal_today
-            ):
+            new_nodes = (recovery.moved.get(pod, node) for pod, node in nodes.items())
+            if newly_fatal := fatal_parts(new_nodes, spare) - fatal_today:
                 moved_s = min(
                     recovery.replicas[replica][0].to_s for replica in replicas if replica in recovery.replicas
                 )
@@ -203,10 +200,8 @@ GENERAL_ASSUMPTIONS = {
 def list_assumptions(single_failures: SingleFailures) -> Iterator[tuple[str, str]]:
     """Yield the assumptions made for this cluster, as (subject, assumption) pairs."""
     if changed := single_failures.steady_state.changed:
-        yield (
-            "failure start",
-            f"{human_duration(single_failures.steady_state.at_s)} into the run, once {listed(changed)} settled",
-        )
+        start = human_duration(single_failures.steady_state.at_s)
+        yield "failure start", f"{start} into the run, once {listed(changed)} settled"
     if single_failures.start.case.scenario.faults:
         yield "faults of the Scenario", "not simulated"
     yield from GENERAL_ASSUMPTIONS.items()
@@ -297,9 +292,8 @@ def _check_recovery(single_failures: SingleFailures) -> Iterator[Caveat]:
 def _check_baseline(single_failures: SingleFailures) -> Iterator[Caveat]:
     """Yield a caveat for subjects that go down later in a run without any failure."""
     longest_s = max((failure.duration_s + failure.starts_s for failure in single_failures.failures), default=0.0)
-    later = single_failures.exclude_baseline(
-        single_failures.simulator.read(single_failures.simulator.run_faults((), longest_s), 0.0)
-    )
+    simulator = single_failures.simulator
+    later = single_failures.exclude_baseline(simulator.read(simulator.run_faults((), longest_s), 0.0))
     if names := [vertex.key for vertex in single_failures.subjects.reported if vertex in later.vertices]:
         yield Caveat(CaveatCode.BASELINE_OUTAGES, f"outages of {listed(names, 2)} without any failure are not counted")
 
@@ -371,10 +365,7 @@ def _check_external_dependencies(single_failures: SingleFailures) -> Iterator[Ca
             CaveatCode.EXTERNAL_DEPENDENCY, f"external dependencies are assumed never to fail: {listed(names, 2)}"
         )
     for part, failed_nodes in single_failures.replicas.failover_nodes.failed_nodes.items():
-        failure, has_all = (
-            single_failures.failures[part],
-            len(failed_nodes) == (single_failures.state.node_down == 0).sum(),
-        )
+        failure, has_all = single_failures.failures[part], len(failed_nodes) == (state.node_down == 0).sum()
         if failure.part.kind == kinds.LINK and has_all and not single_failures.observed[part].vertices:
             downtime = _format_yearly(_share_down(failure))
             yield Caveat(
@@ -386,18 +377,12 @@ def _check_external_dependencies(single_failures: SingleFailures) -> Iterator[Ca
 def _check_replication(single_failures: SingleFailures) -> Iterator[Caveat]:
     """Yield caveats for replicated stores whose failover time or replication is not modeled."""
     state, with_failover, unknown = single_failures.state, list[str](), list[str]()
-    voters = {
-        replica.pod
-        for group in single_failures.graph.vertices_by_kind(GROUP)
-        for replica in single_failures.replica_slots.get(group, ())
-    }
+    slots, groups = single_failures.replica_slots, single_failures.graph.vertices_by_kind(GROUP)
+    voters = {replica.pod for group in groups for replica in slots.get(group, ())}
     stores = index_declared_stores(state, single_failures.model)
-    for workload in sorted(
-        workload
-        for workload in single_failures.graph.workloads
-        if len(single_failures.replica_slots.get(workload, ())) > 1
-    ):
-        pod = single_failures.replica_slots[workload][0].pod
+    replicated = (workload for workload in single_failures.graph.workloads if len(slots.get(workload, ())) > 1)
+    for workload in sorted(replicated):
+        pod = slots[workload][0].pod
         store = stores.get((workload.namespace, workload.name))
         if (group := state.template_of(pod).managed) and group.component.role:
             continue  # its failover is simulated
@@ -416,16 +401,15 @@ def _check_replication(single_failures: SingleFailures) -> Iterator[Caveat]:
 
 def _check_capacity(single_failures: SingleFailures) -> Iterator[Caveat]:
     """Yield caveats for preemption, OOM kills and untested capacity after multiple failures."""
-    if names := sorted(
-        {pod_workload_key(single_failures.state, pod) for pod in single_failures.replicas.capacity_conflicts.preempted}
-    ):
+    conflicts = single_failures.replicas.capacity_conflicts
+    if names := sorted({pod_workload_key(single_failures.state, pod) for pod in conflicts.preempted}):
         yield Caveat(
             CaveatCode.PREEMPTION, f"multiple failures preempt {listed(names, 2)}; the victims vary between runs"
         )
-    if oom_parts := single_failures.replicas.capacity_conflicts.oom_parts:
+    if oom_parts := conflicts.oom_parts:
         titles = [single_failures.failures[part].title for part in oom_parts]
         yield Caveat(CaveatCode.OUT_OF_MEMORY, f"OOM kills after the failure of {listed(titles, 2)} are not counted")
-    if untested_share := single_failures.replicas.capacity_conflicts.untested_share:
+    if untested_share := conflicts.untested_share:
         yield Caveat(
             CaveatCode.UNTESTED_CAPACITY,
             f"capacity was not tested for some pairs of failures ({_format_yearly(min(untested_share, 1.0))})",
@@ -446,10 +430,8 @@ def describe_unknown_restores(restores: Mapping[str, bool]) -> str:
 
 def _check_node_local_data(single_failures: SingleFailures) -> Iterator[Caveat]:
     """Yield caveats for pods that leave hostPath or emptyDir data behind when they are replaced."""
-    state, moved_share = (
-        single_failures.state,
-        defaultdict[int, float](float),
-    )  # by pod: fraction of time on another node
+    state = single_failures.state
+    moved_share = defaultdict[int, float](float)  # by pod: fraction of time on another node
     for failure, recovery in zip(single_failures.failures, single_failures.observed, strict=True):
         for pod in (pod for pod, node in recovery.moved.items() if node not in (PENDING, state.pod_node[pod])):
             moved_share[pod] += _share_down(failure)

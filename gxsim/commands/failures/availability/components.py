@@ -44,22 +44,14 @@ def find_node_local_data(
 
     The restore time comes from the first of *backups* that covers the pod's workload and is off-node or replicated.
     """
-    nodes_by_pvc, surviving = (
-        disk_nodes_by_pvc(state),
-        [backup for backup in backups if backup.off_node or backup.replicated],
-    )
+    nodes_by_pvc = disk_nodes_by_pvc(state)
+    surviving = [backup for backup in backups if backup.off_node or backup.replicated]
     for pod in pods:
         template, node = state.template_of(pod), int(state.pod_node[pod])
         has_volume = any(node in nodes_by_pvc.get(pvc, ()) for pvc in persistent_pvc_keys(state, pod))
         if node != PENDING and (has_volume or has_data_in_host_path(state, pod)):
-            backup = next(
-                (
-                    candidate
-                    for candidate in surviving
-                    if candidate.matches_workload(template.namespace, owner_name(state, pod))
-                ),
-                None,
-            )
+            workload = template.namespace, owner_name(state, pod)
+            backup = next((candidate for candidate in surviving if candidate.matches_workload(*workload)), None)
             yield NodeLocalData(pod, node, sum(backup.restore_s) / 2 if backup else None)
 
 

@@ -52,9 +52,7 @@ class BasicEvents:
         for replica, all_gaps in recovery.replicas.items():
             gaps = _drop_recurrences(all_gaps, failure)  # repeated outages are counted on the vertices
             restore_s, pod_start_s = restores_s.get(replica.pod, 0.0), self._min_start_s[replica.pod]
-            is_unseen = (
-                gaps[-1].to_s == math.inf and pod_start_s >= SLOW_START_S
-            )  # the run never showed this pod starting
+            is_unseen = gaps[-1].to_s == math.inf and pod_start_s >= SLOW_START_S  # the run never showed it starting
             start_s = max(recovery.start_s, pod_start_s) if is_unseen else recovery.start_s
             self.observed[replica] += (_generalize_outage(part, failure, gap, start_s, restore_s) for gap in gaps)
             if (

@@ -17,6 +17,7 @@ from gxsim.kube.node_pools.scale_up import can_get_new_node
 from gxsim.kube.state import PENDING
 from gxsim.simulation.faults.common_causes import split_by_common_cause
 from gxsim.simulation.faults.targets import select_nodes
+from gxsim.util.grouping import group_by
 
 # With more failover nodes in one zone, or with more zones, only zone failures are assumed to take them all down.
 MAX_INDEPENDENT_NODES = 3
@@ -38,10 +39,8 @@ class FailoverNodes:
     ):
         self.state, self.events = start.state, events
         self._placements = ReplacementFit(start.state, start.case.profile)
-        self._node_effects, self._zone_effects = (
-            defaultdict[int, list[FailureEffect]](list),
-            defaultdict[int, list[FailureEffect]](list),
-        )
+        self._node_effects = defaultdict[int, list[FailureEffect]](list)
+        self._zone_effects = defaultdict[int, list[FailureEffect]](list)
         self._profile, self._gets_node = start.case.profile, dict[int, bool]()
         self._observed_nodes = defaultdict[int, set[int]](set)
         self._fitting, self._gates = dict[tuple[int, int], NDArray[np.bool_]](), dict[frozenset[int], int]()
@@ -94,16 +93,12 @@ class FailoverNodes:
 
     def _all_down_gate(self, nodes: Collection[int]) -> int:
         """Build the gate that is true while all *nodes* are down."""
-        formula, event, nodes_by_zone = self.events.formula, self.events.event, defaultdict[tuple, list[int]](list)
-        for node in sorted(nodes):
-            nodes_by_zone[tuple(self._zone_effects[node])].append(node)
+        formula, event = self.events.formula, self.events.event
+        nodes_by_zone = group_by(sorted(nodes), lambda node: tuple(self._zone_effects[node]))
         gates = []
         for zone_effects, zone_nodes in nodes_by_zone.items():
             node_gates = (formula.any_of(map(event, self._node_effects[node])) for node in zone_nodes)
-            one_by_one = (
-                [formula.all_of(node_gates)]
-                if len(zone_nodes) <= MAX_INDEPENDENT_NODES and len(nodes_by_zone) <= MAX_INDEPENDENT_NODES
-                else []
-            )
+            are_few = max(len(zone_nodes), len(nodes_by_zone)) <= MAX_INDEPENDENT_NODES
+            one_by_one = [formula.all_of(node_gates)] if are_few else []
             gates.append(formula.any_of([*map(event, zone_effects), *one_by_one]))
         return formula.all_of(gates)

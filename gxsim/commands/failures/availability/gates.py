@@ -2,22 +2,14 @@
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import Protocol
 
 import networkx as nx
 
 from gxsim.commands.failures.availability.fault_tree.system import FALSE, TRUE, Formula
+from gxsim.commands.failures.availability.probes import ProbeEffects
 from gxsim.model.spec.dependencies import ALIVE, ANSWER, ASYNCHRONOUS, DEGRADES, READY
 from gxsim.simulation.dependencies.graph import INFERRED, Dependency, Graph, Vertex, split_into_groups
 from gxsim.simulation.dependencies.propagation import is_selector
-
-
-class ProbeGates(Protocol):
-    """The interface through which ``probes`` adjusts the gates of dependencies that probes check."""
-
-    def delay(self, dependency: Dependency, gate: int) -> int: ...
-
-    def drop_unconfirmed(self, workload: Vertex, gate: int) -> int: ...
 
 
 class DependencyGates:
@@ -36,7 +28,7 @@ class DependencyGates:
         direct_gate: Callable[[Vertex], int],
         *,
         cut: Callable[[Dependency], int],
-        probes: ProbeGates,
+        probes: ProbeEffects,
         publish_not_ready: Collection[Vertex],
         frozen: int = FALSE,
         counts_uncertain: bool = False,
@@ -158,11 +150,9 @@ class DependencyGates:
         """
         workload_gates = self._gates_without_readiness if service in self.publish_not_ready else self._dependency_gates
         by_dependencies = self.formula.any_of(workload_gates.get(workload, FALSE) for workload in workloads)
-        return (
-            by_dependencies
-            if len(workloads) == 1
-            else self.formula.all_of([by_dependencies, *map(self._vertex_gate, workloads)])
-        )
+        if len(workloads) == 1:
+            return by_dependencies
+        return self.formula.all_of([by_dependencies, *map(self._vertex_gate, workloads)])
 
 
 def _long_term_form(dependency: Dependency) -> Dependency:

@@ -76,9 +76,8 @@ class ProbeEffects:
             observed_s = sum(max(min(gap.to_s, repair_s) - gap.from_s, 0.0) for gap in gaps)
             if gaps:
                 observed_s += PROBE_JITTER_S
-            min_fraction = (
-                MIN_CONFIRMING_FRACTION if len(gaps) <= MAX_DISTINCT_OUTAGES else 1.0
-            )  # crash-looping pods serve between restarts
+            # Crash-looping pods serve between restarts.
+            min_fraction = MIN_CONFIRMING_FRACTION if len(gaps) <= MAX_DISTINCT_OUTAGES else 1.0
             if observed_s < min_fraction * self._predicted_down_s(gate, events, repair_s):
                 refuted.update(events)
         return self.events.formula.without_events(gate, refuted)

@@ -95,10 +95,8 @@ class RecoverySimulator:
             for replica in (ReplicaSlot(pod, True), ReplicaSlot(pod, False))
             if replica in self.replicas
         )
-        voteless, replicas = (
-            _pods_without_log(health, self.at_s + duration_s),
-            dict[ReplicaSlot, Sequence[DownInterval]](),
-        )
+        voteless = _pods_without_log(health, self.at_s + duration_s)
+        replicas = dict[ReplicaSlot, Sequence[DownInterval]]()
         for replica in affected:
             replacements = (pod for pod in chains[replica.pod][1:] if replica.needs_readiness or pod not in voteless)
             if gaps := _replica_downtime(health, replica, [replica.pod, *replacements], at_s=self.at_s):
@@ -236,9 +234,7 @@ def _down_intervals(times_s: NDArray, is_down: NDArray[np.bool_]) -> list[DownIn
 def _start_times_s(health: Health, pods: Sequence[int]) -> Iterator[float]:
     """Yield the time from binding to serving for each of *pods* that began to serve."""
     for pod in pods:
-        bound_s, answers_s = (
-            health.timeline.changes("pod_node").for_row(pod)[0],
-            health.intrinsic.serving_changes_for([pod])[0],
-        )
+        bound_s = health.timeline.changes("pod_node").for_row(pod)[0]
+        answers_s = health.intrinsic.serving_changes_for([pod])[0]
         if len(answers_s):
             yield float(answers_s[0] - bound_s[0])

@@ -18,6 +18,7 @@ from gxsim.commands.failures.availability.precedence import FailureOrder
 from gxsim.commands.failures.availability.rates import LINK, POD
 from gxsim.commands.failures.availability.recoveries import ObservedRecovery, ReplicaSlot
 from gxsim.kube.state import NO_OWNER
+from gxsim.util.grouping import group_by
 
 # Replica sets that survive any this many node failures get simpler gates, or their diagram would be too large.
 WIDE_SPREAD_NODES = 3
@@ -49,9 +50,8 @@ class ReplicaGates:
         self.failure_order = FailureOrder(events, self.parts)
         staying = {replica.pod for replica in events.waiting} - {replica.pod for replica in events.moving}
         self.capacity_conflicts = CapacityConflicts(start, self.parts, self.failover_nodes, staying=staying)
-        self._replicas_by_owner = defaultdict[int, list[ReplicaSlot]](list)
-        for replica in (replica for replica in events.waiting if replica.needs_readiness):
-            self._replicas_by_owner[int(self.state.pod_owner[replica.pod])].append(replica)
+        waiting = (replica for replica in events.waiting if replica.needs_readiness)
+        self._replicas_by_owner = group_by(waiting, lambda replica: int(self.state.pod_owner[replica.pod]))
 
     def too_few_gate(
         self, replicas: Sequence[ReplicaSlot], spare: int, obstacles: Callable[[int], RecoveryObstacles]
@@ -169,11 +169,9 @@ class ReplicaGates:
         owner = None if row == NO_OWNER else state.owners[row]
         if not owner or owner.kind != "StatefulSet" or owner.workload.pod_management_policy == "Parallel":
             return
-        for replica in (
-            replica
-            for replica in self._replicas_by_owner[row]
-            if state.pod_ordinal[replica.pod] < state.pod_ordinal[pod]
-        ):
+        for replica in self._replicas_by_owner[row]:
+            if state.pod_ordinal[replica.pod] >= state.pod_ordinal[pod]:
+                continue
             for effect in self.events.observed[replica]:
                 if not self.capacity_conflicts.stops_control_plane(
                     tuple(sorted({*failed_nodes[part], *failed_nodes.get(effect.part, ())}))

@@ -89,10 +89,8 @@ class SingleFailures:
         ]
         self.replica_slots = self._collect_replicas(vertices)
         pods = sorted({replica.pod for replicas in self.replica_slots.values() for replica in replicas})
-        timers, slots = (
-            ClusterTimers(start),
-            (ReplicaSlot(pod, needs_readiness) for pod in pods for needs_readiness in (True, False)),
-        )
+        timers = ClusterTimers(start)
+        slots = (ReplicaSlot(pod, needs_readiness) for pod in pods for needs_readiness in (True, False))
         self.failures = list_part_failures(steady, rates, pods, timers=timers)
         self.simulator = RecoverySimulator(steady, slots, vertices)
         self.baseline_health = self.simulator.run_faults((), 0.0)

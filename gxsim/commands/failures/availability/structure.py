@@ -29,6 +29,7 @@ from gxsim.simulation.dependencies.entry_nodes import entry_nodes
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE, ENTRY, Dependency, Vertex
 from gxsim.simulation.dependencies.propagation import FAILS
 from gxsim.simulation.results.scope import resolve_scope
+from gxsim.util.grouping import group_by
 
 MAX_NODES, MAX_PODS = 1_000, 40_000  # each node costs one simulation of the whole cluster
 MAX_ENTRY_NODES = 6  # more entry nodes are assumed to be down together only through one failure; chosen
@@ -91,6 +92,7 @@ def build_fault_tree(
     builder = _TreeBuilder(single_failures)
     certain, uncertain = builder.subject_gates(counts_uncertain=False), builder.subject_gates(counts_uncertain=True)
     gates = {subject.key: gate for subject, gate in certain.items() if gate != TRUE}
+    subjects = single_failures.subjects
     return ClusterFaultTree(
         system=builder.system(gates),
         subjects={subject.key: subject for subject in certain if subject.key in gates},
@@ -102,13 +104,11 @@ def build_fault_tree(
         restores=single_failures.restores(),
         recoveries=tuple(single_failures.observed),
         effects_on=single_failures.events.observed,
-        product=tuple(single_failures.subjects.reported[vertex] for vertex in single_failures.subjects.product),
-        background=frozenset(
-            single_failures.subjects.all[vertex].key for vertex in single_failures.subjects.background
-        ),
-        not_in_product=single_failures.subjects.not_in_product,
-        shut_out=tuple(dict.fromkeys(blocked.text for blocked in single_failures.subjects.shut_out.values())),
-        unneeded=tuple(single_failures.subjects.list_unneeded_workloads()),
+        product=tuple(subjects.reported[vertex] for vertex in subjects.product),
+        background=frozenset(subjects.all[vertex].key for vertex in subjects.background),
+        not_in_product=subjects.not_in_product,
+        shut_out=tuple(dict.fromkeys(blocked.text for blocked in subjects.shut_out.values())),
+        unneeded=tuple(subjects.list_unneeded_workloads()),
         steady=single_failures.steady_state,
     )
 
@@ -123,25 +123,20 @@ class _TreeBuilder:
     """Combines the single-failure results into gates that also cover overlapping failures."""
 
     def __init__(self, single_failures: SingleFailures):
-        self.single_failures, self.events, self.replicas = (
-            single_failures,
-            single_failures.events,
-            single_failures.replicas,
-        )
-        self._control_plane_nodes_down = self._dependency_gates(lambda _: RecoveryObstacles()).solve([CONTROL_PLANE])[
-            CONTROL_PLANE
-        ]
+        self.single_failures, self.subjects = single_failures, single_failures.subjects
+        self.events, self.replicas = single_failures.events, single_failures.replicas
+        self.state, self.graph, self.failures = single_failures.state, single_failures.graph, single_failures.failures
+        self.baseline, self.replica_slots = single_failures.baseline, single_failures.replica_slots
+        unhindered = self._dependency_gates(lambda _: RecoveryObstacles())
+        self._control_plane_nodes_down = unhindered.solve([CONTROL_PLANE])[CONTROL_PLANE]
         has_readiness = any(dependency.kind == READY for dependency in single_failures.probed_dependencies)
-        self._frozen = (
-            single_failures.probes.endpoints_frozen_gate(self._control_plane_nodes_down) if has_readiness else FALSE
-        )
+        probes = single_failures.probes
+        self._frozen = probes.endpoints_frozen_gate(self._control_plane_nodes_down) if has_readiness else FALSE
 
     def system(self, gates: dict[str, int]) -> FaultTree:
         """Assemble the fault tree from all effects registered so far, with *gates* as its subjects."""
-        effects: list[list[FailureEffect]] = [[] for _ in self.single_failures.failures]
-        for effect in self.events.effects:
-            effects[effect.part].append(effect)
-        parts = list(map(compensate_for_aftermath, self.replicas.parts, effects, strict=False))
+        effects = group_by(self.events.effects, lambda effect: effect.part)
+        parts = [compensate_for_aftermath(part, effects[index]) for index, part in enumerate(self.replicas.parts)]
         return FaultTree(parts, self.events.effects, self.events.formula, gates, self._order_parts())
 
     def _order_parts(self) -> list[int]:
@@ -150,18 +145,18 @@ class _TreeBuilder:
         The control plane comes first. Each zone comes before its nodes, and each node before its pods.
         """
         failover_nodes, pod_parts_by_node = self.replicas.failover_nodes, defaultdict[int, list[int]](list)
-        for part, failure in enumerate(self.single_failures.failures):
+        for part, failure in enumerate(self.failures):
             if failure.pod is not None:
-                pod_parts_by_node[int(self.single_failures.state.pod_node[failure.pod])].append(part)
+                pod_parts_by_node[int(self.state.pod_node[failure.pod])].append(part)
         parts_by_node = (
             [
                 *sorted(failover_nodes.parts_affecting(node), key=lambda part: -len(failover_nodes.failed_nodes[part])),
                 *pod_parts_by_node[node],
             ]
-            for node in range(len(self.single_failures.state.nodes))
+            for node in range(len(self.state.nodes))
         )
         placed = dict.fromkeys(part for parts in sorted(parts_by_node) for part in parts)
-        return [*(part for part in range(len(self.single_failures.failures)) if part not in placed), *placed]
+        return [*(part for part in range(len(self.failures)) if part not in placed), *placed]
 
     def subject_gates(self, *, counts_uncertain: bool) -> dict[AvailabilitySubject, int]:
         """Build, for the product and every other subject, the gate that is true while it is down.
@@ -169,66 +164,40 @@ class _TreeBuilder:
         A subject that is down without any fault gets ``TRUE``. Uncertain dependencies count only with
         *counts_uncertain*.
         """
-        control_plane = self._control_plane_obstacles()
+        formula, control_plane = self.events.formula, self._control_plane_obstacles()
         build_gates = partial(self._dependency_gates, frozen=self._frozen, counts_uncertain=counts_uncertain)
         first_pass = build_gates(lambda _: control_plane)
 
         @cache
         def obstacles(pod: int) -> RecoveryObstacles:
             """Return the gates that block rescheduling *pod*, admitting its replacement, and starting it."""
-            dependencies = (
-                dependency
-                for dependency in self.single_failures.graph.direct_dependencies(
-                    self.single_failures.points.workloads[pod]
-                )
-                if dependency.blocks_startup
-            )
-            to_start = self.events.formula.any_of(
-                [control_plane.to_start, first_pass.startup_blocked_gate(dependencies)]
-            )
-            return RecoveryObstacles(
-                control_plane.to_move,
-                first_pass.startup_blocked_gate(self.single_failures.webhook_dependencies(pod)),
-                to_start,
-            )
+            dependencies = self.graph.direct_dependencies(self.single_failures.points.workloads[pod])
+            blocking = (dependency for dependency in dependencies if dependency.blocks_startup)
+            to_start = formula.any_of([control_plane.to_start, first_pass.startup_blocked_gate(blocking)])
+            to_create = first_pass.startup_blocked_gate(self.single_failures.webhook_dependencies(pod))
+            return RecoveryObstacles(control_plane.to_move, to_create, to_start)
 
-        gates = build_gates(obstacles).solve(list(self.single_failures.subjects.reported))
-        for (
-            service,
-            replicas,
-        ) in self._unreplicated_data():  # as in Health.missing_data, this does not propagate to callers
-            gates[service] = self.events.formula.any_of(
-                [gates[service], self.replicas.too_few_gate(replicas, 0, obstacles)]
-            )
-        gates |= dict.fromkeys(self.single_failures.subjects.shut_out, TRUE)
+        gates = build_gates(obstacles).solve(list(self.subjects.reported))
+        # As in Health.missing_data, this does not propagate to callers.
+        for service, replicas in self._unreplicated_data():
+            gates[service] = formula.any_of([gates[service], self.replicas.too_few_gate(replicas, 0, obstacles)])
+        gates |= dict.fromkeys(self.subjects.shut_out, TRUE)
         working = [
-            vertex
-            for vertex in self.single_failures.subjects.product
-            if vertex not in self.single_failures.baseline.vertices and gates[vertex] != TRUE
+            vertex for vertex in self.subjects.product if vertex not in self.baseline.vertices and gates[vertex] != TRUE
         ]
-        serves = not self.single_failures.subjects.served.isdisjoint(working)
-        product = self.events.formula.any_of(gates[vertex] for vertex in working) if serves else TRUE
+        serves = not self.subjects.served.isdisjoint(working)
+        product = formula.any_of(gates[vertex] for vertex in working) if serves else TRUE
         return {AvailabilitySubject(PRODUCT, PRODUCT): product} | {
-            self.single_failures.subjects.reported[vertex]: gate for vertex, gate in gates.items()
+            self.subjects.reported[vertex]: gate for vertex, gate in gates.items()
         }
 
     def _unreplicated_data(self) -> Iterator[tuple[Vertex, list[ReplicaSlot]]]:
         """Yield each Service with those of its replicas whose data, according to the Model, no other replica has."""
-        for service, names in self.single_failures.graph.unreplicated.items():
-            if service in self.single_failures.subjects.reported:
-                pods = (
-                    pod
-                    for pod, _ in self.single_failures.replica_slots[service]
-                    if self.single_failures.state.pod_names[pod] in names
-                )
-                yield (
-                    service,
-                    [
-                        ReplicaSlot(pod, True)
-                        for pod in pods
-                        if ReplicaSlot(pod, True) not in self.single_failures.baseline.replicas
-                    ],
-                )
+        for service, names in self.graph.unreplicated.items():
+            if service in self.subjects.reported:
+                pods = (pod for pod, _ in self.replica_slots[service] if self.state.pod_names[pod] in names)
+                replicas = (ReplicaSlot(pod, True) for pod in pods)
+                yield service, [replica for replica in replicas if replica not in self.baseline.replicas]
 
     def _control_plane_obstacles(self) -> RecoveryObstacles:
         """Return the recovery obstacles that the control plane causes for every pod.
@@ -237,11 +206,7 @@ class _TreeBuilder:
         node is repaired also waits for those nodes. That is counted only with fewer than three control-plane nodes,
         where one failure is enough.
         """
-        parts = (
-            part
-            for part, failure in enumerate(self.single_failures.failures)
-            if failure.part.kind == kinds.CONTROL_PLANE
-        )
+        parts = (part for part, failure in enumerate(self.failures) if failure.part.kind == kinds.CONTROL_PLANE)
         by_nodes = self._control_plane_nodes_down
         to_move = self.events.formula.any_of([by_nodes, *(self.events.event(FailureEffect(part)) for part in parts)])
         return RecoveryObstacles(
@@ -253,7 +218,7 @@ class _TreeBuilder:
 
         It is FALSE for more than ``MAX_ENTRY_NODES`` nodes.
         """
-        state, model, formula = self.single_failures.state, self.single_failures.model, self.events.formula
+        state, model, formula = self.state, self.single_failures.model, self.events.formula
         names = entry_nodes(
             model, state.cluster, next(population for population in model.populations if population.name == entry.name)
         )
@@ -277,16 +242,14 @@ class _TreeBuilder:
 
         def replicas_gate(owner: Vertex | Dependency) -> int:
             """Return the gate that is true while too few replicas of *owner* serve, or FALSE if it has no pods."""
-            return (
-                self.replicas.too_few_gate(*self.single_failures.healthy_replicas(owner), obstacles)
-                if owner in self.single_failures.replica_slots
-                else FALSE
-            )
+            if owner not in self.replica_slots:
+                return FALSE
+            return self.replicas.too_few_gate(*self.single_failures.healthy_replicas(owner), obstacles)
 
         @cache
         def direct_gate(vertex: Vertex) -> int:
             """Return the gate that is true while *vertex* lacks replicas or entry nodes, or has an observed outage."""
-            if vertex in self.single_failures.baseline.vertices:
+            if vertex in self.baseline.vertices:
                 return TRUE
             down = self._entry_nodes_down_gate(vertex) if vertex.kind == ENTRY else replicas_gate(vertex)
             return formula.any_of([down, *self.events.observed_gates(vertex)])
@@ -299,7 +262,7 @@ class _TreeBuilder:
 
         return DependencyGates(
             formula,
-            self.single_failures.graph,
+            self.graph,
             direct_gate,
             cut=cut,
             probes=self.single_failures.probes,

@@ -8,7 +8,6 @@ from dataclasses import fields
 import numpy as np
 
 from gxsim.analysis.runs.runner import SimulationStart
-from gxsim.commands.failures.availability.gates import strong_components
 from gxsim.kube.kubelet.pod_timing import PodLifecycles
 from gxsim.model.k8s.control_plane import ControlPlane, Kubelet
 from gxsim.model.k8s.pod import Probe
@@ -17,6 +16,8 @@ from gxsim.simulation.dependencies.build import get_graph
 from gxsim.simulation.dependencies.graph import Dependency, Vertex
 from gxsim.simulation.dependencies.workloads import pod_workload_vertices
 from gxsim.simulation.storage.recovery import simulated_recoveries_s
+from gxsim.util.graph_search import strong_components
+from gxsim.util.grouping import group_by
 
 SETTLE_MARGIN_S = 1800.0  # margin beyond all timers; chosen
 
@@ -37,9 +38,7 @@ class ClusterTimers:
         self._graph, self._recoveries_s = get_graph(state, model), simulated_recoveries_s(state, model)
         timings, workloads = PodLifecycles(model.kubelet, model.pod_timings), pod_workload_vertices(state, self._graph)
         self._timings = {pod: timings.for_pod(state, pod) for pod in np.flatnonzero(state.pod_active).tolist()}
-        self._pods = defaultdict[Vertex, list[int]](list)
-        for pod in self._timings:
-            self._pods[workloads[pod]].append(pod)
+        self._pods = group_by(self._timings, lambda pod: workloads[pod])
         self.min_start_s = {
             pod: sum(timing.ranges_s.get(name, [getattr(timing, name)])[0] for name in ("start_s", "ready_s"))
             for pod, timing in self._timings.items()
@@ -100,20 +99,13 @@ class ClusterTimers:
         Times add up only across dependencies that affect pod startup or probes.
         """
         graph, ends_s = self._graph, defaultdict[Vertex, float](float)
-        for cycle in strong_components(
-            graph.vertices, lambda vertex: (dependency.target for dependency in graph.direct_dependencies(vertex))
-        ):
-            waiting = {
-                vertex: any(dependency.affects_pods for dependency in graph.direct_dependencies(vertex))
-                for vertex in cycle
-            }
-            before_s = [
-                ends_s[dependency.target] for vertex in cycle for dependency in graph.direct_dependencies(vertex)
-            ]
+        dependencies = graph.direct_dependencies
+        for cycle in strong_components(graph.vertices, lambda vertex: (edge.target for edge in dependencies(vertex))):
+            waiting = {vertex: any(edge.affects_pods for edge in dependencies(vertex)) for vertex in cycle}
+            before_s = [ends_s[edge.target] for vertex in cycle for edge in dependencies(vertex)]
             first_s = max([0.0, *before_s, *(vertex_time_s(vertex) for vertex in cycle if not waiting[vertex])])
-            ends_s.update(
-                dict.fromkeys(cycle, first_s + sum(vertex_time_s(vertex) for vertex in cycle if waiting[vertex]))
-            )
+            end_s = first_s + sum(vertex_time_s(vertex) for vertex in cycle if waiting[vertex])
+            ends_s.update(dict.fromkeys(cycle, end_s))
         return max(ends_s.values(), default=0.0)
 
 

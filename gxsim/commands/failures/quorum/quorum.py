@@ -146,13 +146,8 @@ def quorum(case: Input, *, seed: int | None = None, namespace: str = "", autosca
         initial_voters=initial,
         impacts=sort_impacts(filter_impacts(impacts, namespace, case.model)),
     )
-    return replace(
-        result,
-        tables={
-            **result.tables,
-            **tables_by_name(tabulate_fixes([*find_fixes(result), *list_gap_needs(result.beginning)])),
-        },
-    )
+    fixes = tabulate_fixes([*find_fixes(result), *list_gap_needs(result.beginning)])
+    return replace(result, tables={**result.tables, fixes.name: fixes})
 
 
 def _list_domains(state: ClusterState, model: Model) -> list[Failure]:
@@ -178,9 +173,7 @@ def _detect_groups(health: Health, initial: Sequence[Voters], timed: Sequence[Me
     software = {name: store.kind for store, name in evaluated_stores(health)}
     for voters in initial:
         if voters.group not in timed_names:
-            yield DetectedGroup(
-                voters.group, software[voters.group], voters.names, voters.node, voters.up, voters.needed
-            )
+            yield DetectedGroup(voters, software[voters.group])
 
 
 def _simulate_faults(case: Case, state: ClusterState) -> Health | None:

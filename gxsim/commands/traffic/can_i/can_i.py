@@ -28,7 +28,6 @@ from gxsim.model.base.table import Joined, Row, Table, TableSchema
 from gxsim.model.k8s.rbac import (
     ACCOUNT,
     AUTHENTICATED,
-    BUILT_IN,
     GROUP,
     NODE_PREFIX,
     RBAC_KINDS,
@@ -104,8 +103,7 @@ class CanIResult(CommandResult):
     ``allowed`` is None if the answer is unknown, or if the query lacks a subject or a request. ``request`` is None when
     listing a subject's permissions, and ``subject`` is None when listing who may make a request. ``missing`` are the
     RBAC kinds that the snapshot lacks for a complete answer. ``namespace`` is empty for all namespaces.
-    ``without_role`` are the subject's bindings whose role does not exist. ``counts`` has the number of roles and of
-    bindings in the input.
+    ``without_role`` are the subject's bindings whose role does not exist.
     """
 
     grants: Table[GrantRow]
@@ -119,7 +117,6 @@ class CanIResult(CommandResult):
     namespace: str = ""
     is_namespaced: bool = True
     without_role: tuple[Binding, ...] = ()
-    counts: tuple[int, int] = field(default=(0, 0), repr=False)
     input_notes: tuple[Note, ...] = field(default=(), repr=False)
     case: Case = field(repr=False)
 
@@ -216,10 +213,6 @@ def can_i(
     answer, grants, near = _evaluate(answer, permissions)
     rows = _GrantRows(workloads, case.file_names)
     notes = (*arguments.notes, *_namespace_notes(case, namespace), *_input_notes(answer, permissions))
-    user_defined = [
-        [obj for obj in objects if obj.source != BUILT_IN]
-        for objects in (permissions.roles.values(), permissions.bindings)
-    ]
     return replace(
         answer,
         grants=GRANTS.build(map(rows.row, grants)),
@@ -227,7 +220,6 @@ def can_i(
             NearMissRow(differs=difference, **structs.asdict(rows.row(grant))) for difference, grant in near
         ),
         fixes=tabulate_fixes([TAKE_SNAPSHOT] if answer.missing else []),
-        counts=(len(user_defined[0]), len(user_defined[1])),
         input_notes=(*notes, *permissions.notes_on([*grants, *(grant for _, grant in near)])),
     )
 

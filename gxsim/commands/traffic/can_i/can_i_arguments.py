@@ -139,10 +139,8 @@ class ArgumentResolver:
 
     def group(self, name: str) -> RbacSubject:
         """Return the group *name*, adding a note if no binding names it."""
-        group, bound = (
-            RbacSubject(GROUP, name),
-            [subject.name for subject in self.permissions.subjects if subject.kind == GROUP],
-        )
+        group = RbacSubject(GROUP, name)
+        bound = [subject.name for subject in self.permissions.subjects if subject.kind == GROUP]
         if name not in bound:
             self._note_not_found(group, nearest_name(name, bound))
         return group

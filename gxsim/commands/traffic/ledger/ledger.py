@@ -91,10 +91,8 @@ class LedgerAnswer(CommandResult):
         """The harm to each channel, by its name: that of the run, and that of the write rates."""
         problems = {}
         for series in self.result.ledgers:
-            channel, limit = (
-                ObjectRef(CHANNEL, "", series.name),
-                get_channel_row(LEDGER_LIMIT, self.result.tables, series.name),
-            )
+            channel = ObjectRef(CHANNEL, "", series.name)
+            limit = get_channel_row(LEDGER_LIMIT, self.result.tables, series.name)
             impacts = list(_find_harm(self.result, channel))
             if not (impacts or series.committed.any()):
                 impacts.append(Impact(channel, Effect.NO_COMMITS))

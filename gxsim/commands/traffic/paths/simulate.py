@@ -69,7 +69,7 @@ if TYPE_CHECKING:
     from gxsim.analysis.inputs.input_summary import InputSummary
     from gxsim.analysis.latency.objectives import ObjectiveResult
     from gxsim.analysis.scenario.result import Result
-    from gxsim.kube.state.timeline import FaultEvent, Timeline
+    from gxsim.kube.state.timeline import Timeline
     from gxsim.loader.case import Case
     from gxsim.model.spec.model import Model
 
@@ -146,7 +146,6 @@ class PathsAnswer(CommandResult):
     traffic: Traffic
     health: Health = field(repr=False)
     failures: RequestFailures = field(repr=False)
-    fault_events: tuple[FaultEvent, ...] = field(repr=False)
     beginning: InputSummary | None
     runs: int = 1
     scope: NamespaceScope = field(default_factory=NamespaceScope, repr=False)
@@ -183,7 +182,8 @@ class PathsAnswer(CommandResult):
         if "load_latency" in self.tables:
             return self.tables["load_latency"]
         traffic = self.unscoped_traffic or self.traffic
-        return sweep_load(self.health.timeline, self.case.scenario.seed, traffic, until_p99=self.case.document is None)
+        case, timeline = self.case, self.health.timeline
+        return load_latency_table(sweep_paths(timeline, case.scenario.seed, traffic, until_p99=case.document is None))
 
     @property
     def bottleneck(self) -> SaturationRow | None:
@@ -528,7 +528,6 @@ def _simulate_seed(
         unscoped_traffic=unscoped,
         cluster_run=result,
         failures=failures,
-        fault_events=tuple(timeline.fault_events),
         beginning=result.beginning,
     )
 
@@ -549,11 +548,6 @@ def _select_paths(traffic: Traffic, scope: NamespaceScope, *, left_out: Collecti
     names = [route.path.name for route in traffic.plan.routes]
     numbers = [number for number, name in enumerate(names) if scope.has(name, PATH) and name not in left_out]
     return traffic if len(numbers) == len(traffic.plan.routes) else traffic.select_routes(numbers)
-
-
-def sweep_load(timeline: Timeline, seed: int, traffic: Traffic, *, until_p99: bool = False) -> Table[LoadLatencyRow]:
-    """Tabulate the latency of all paths together as the load grows. See ``sweep_paths``."""
-    return load_latency_table(sweep_paths(timeline, seed, traffic, until_p99=until_p99))
 
 
 def sweep_paths(timeline: Timeline, seed: int, traffic: Traffic, *, until_p99: bool = False) -> Table[LoadLatencyRow]:

@@ -282,11 +282,8 @@ def reach(
     source_party = parties.resolve(source, Argument("source", source), namespace) if source else None
     target_party = parties.resolve(target, Argument("target", target), namespace) if target else None
     if target_party:
-        target_party = (
-            _disambiguate_by_port(parties, target_party, asked)
-            if target in (target_party.key, target_party.vertex.name)
-            else target_party
-        )
+        if target in (target_party.key, target_party.vertex.name):
+            target_party = _disambiguate_by_port(parties, target_party, asked)
         asked = to_service_ports(target_party, asked, locations, Argument("port", str(port)))
     involved = (source_party, target_party) if source_party and target_party else (*parties.workloads.values(),)
     is_known = not lacks_policies(placed.state.cluster, involved)
@@ -294,12 +291,8 @@ def reach(
     if source_party and target_party and not is_known:
         answer = replace(answer, connection=unknown_connection(source_party, target_party, asked))
     elif source_party and target_party:
-        answer = replace(
-            answer,
-            connection=evaluate_connection(
-                connections, locations, source=source_party, target=target_party, asked=asked
-            ),
-        )
+        connection = evaluate_connection(connections, locations, source=source_party, target=target_party, asked=asked)
+        answer = replace(answer, connection=connection)
     elif is_known:
         answer = _with_pairs(answer, connections)
     return _with_fixes(_with_notes(answer, connections))

@@ -162,7 +162,7 @@ def test_a_product_that_is_too_large_to_solve_still_has_its_first_fix(file, answ
 
 @pytest.mark.slow
 def test_a_product_that_is_too_large_lies_within_its_bounds(file, answer, monkeypatch):
-    monkeypatch.setattr("gxsim.commands.failures.availability.availability.solve_tractable_subjects", lambda _: {})
+    monkeypatch.setattr("gxsim.commands.failures.availability.availability.solve_each", lambda *_: {})
     bounded, exact = next(gxsim.availability(file).availability.rows()), next(answer.availability.rows())
     assert bounded["method"] == "bounds"
     assert [bounded["least_minutes"], bounded["most_minutes"]] == pytest.approx([exact["down_minutes"]] * 2)

@@ -1,7 +1,6 @@
 """Tables about alerts: what fires for each failure, who is notified, and which rules are broken."""
 
-from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from operator import attrgetter
 from pathlib import PurePath
 
@@ -18,6 +17,7 @@ from gxsim.monitoring.diagnosis.alert_tables import (
 from gxsim.report.text.formatting import approximate_range, duration, listed
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, row
 from gxsim.report.text.table_drawing import draw_table
+from gxsim.util.grouping import group_by
 
 RULE_TONES: dict[str, Tone] = {FIRES: "good", WITHOUT_NEED: "bad", NEVER: "warn"}
 RULE_LABELS = {WITHOUT_NEED: "false alarm", NEVER: "never fires"}
@@ -34,7 +34,7 @@ def coverage_grid(result: Alerting) -> Grid:
         result.alert_failures.records(), key=lambda failure: (-judge_failure(failure), -len(failure.services))
     )
     rows = []
-    for group in _grouped(failures, outcome):
+    for group in group_by(failures, outcome).values():
         first = group[0]
         rows.append(
             row(
@@ -59,7 +59,7 @@ def firing_grid(result: Alerting) -> Grid:
     """Tabulate the alerts by rule and receiver, those of failures first."""
     alerts = sorted(result.alerts.records(), key=lambda alert: not alert.failure)
     rows = []
-    for group in _grouped(alerts, lambda alert: (bool(alert.failure), alert.alert, alert.receiver)):
+    for group in group_by(alerts, lambda alert: (bool(alert.failure), alert.alert, alert.receiver)).values():
         first, subjects = group[0], [alert.subject for alert in group if alert.subject]
         rows.append(
             row(
@@ -164,13 +164,6 @@ def _correction_effect(rule: AlertRuleRow) -> str:
 def _grid(name: str, title: str, columns: Sequence[str], rows: Iterable[Sequence[str]]) -> Grid:
     unique = dict.fromkeys(row(*cells) for cells in rows)
     return Grid(name=name, title=title, columns=tuple(map(Heading, columns)), rows=tuple(unique))
-
-
-def _grouped[R](rows: Iterable[R], key: Callable[[R], object]) -> list[list[R]]:
-    groups = defaultdict(list)
-    for values in rows:
-        groups[key(values)].append(values)
-    return list(groups.values())
 
 
 def _first_of(names: Sequence[str]) -> str:

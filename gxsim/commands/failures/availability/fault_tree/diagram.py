@@ -19,6 +19,7 @@ from gxsim.commands.failures.availability.fault_tree.binary_diagrams import (
 from gxsim.commands.failures.availability.fault_tree.part_order import depth_first_order, given_order, interleaved_order
 from gxsim.commands.failures.availability.fault_tree.part_states import PartStates, StateShares, compute_part_states
 from gxsim.commands.failures.availability.fault_tree.system import TRUE, FailureEffect, FaultTree, Formula
+from gxsim.util.grouping import group_by
 from gxsim.util.progress import SIMULATE, step
 
 # Part orders to try, each with its share of the node limit. The first share is low, because a bad order is expensive.
@@ -162,9 +163,8 @@ class _DiagramBuilder:
 
     def __init__(self, coding: _StateEncoding, gate: int, parts: list[int]) -> None:
         self._coding, self._gate, self._parts = coding, gate, parts
-        events_by_part = defaultdict(list)
-        for event in coding.system.formula.events_below([gate]):
-            events_by_part[coding.system.effects[event].part].append(event)
+        system = coding.system
+        events_by_part = group_by(system.formula.events_below([gate]), lambda event: system.effects[event].part)
         self._masks = [sum(coding.bits[event] for event in events_by_part[part]) for part in parts]
         self._columns, self._levels, self.events = list[dict[int, int]](), list[range](), dict[int, EncodedEvent]()
         for part, mask in zip(parts, self._masks, strict=True):

@@ -18,21 +18,8 @@ from gxsim.errors import GxsimError
 
 MAX_DIAGRAM_NODES = 200_000
 
-NodeTransitions = tuple[
-    NDArray[np.int64], NDArray[np.int64], NDArray[np.float64]
-]  # node before, node after, rate per second
-
-
-class DiagramTooLarge(GxsimError):
-    """The decision diagram of *subject* exceeds the node limit."""
-
-    def __init__(self, subject: str, max_nodes: int) -> None:
-        super().__init__(subject, max_nodes)
-        self.subject = subject
-        self.max_nodes = max_nodes
-
-    def __str__(self) -> str:
-        return f"the decision diagram of {self.subject} has more than {self.max_nodes:,} nodes"
+# node before, node after, rate per second
+NodeTransitions = tuple[NDArray[np.int64], NDArray[np.int64], NDArray[np.float64]]
 
 
 @dataclass(frozen=True)
@@ -72,29 +59,21 @@ class ExactSolution:
 
 
 def solve(system: FaultTree, order: int = 3, *, max_nodes: int = MAX_DIAGRAM_NODES) -> dict[str, ExactSolution]:
-    """Compute the exact availability results of every subject of *system*, keyed by subject name.
-
-    Cut sets have up to *order* parts. Raise DiagramTooLarge if a subject's decision diagram exceeds *max_nodes*.
-    """
-    results = {}
-    for subject, result in solve_each(system, order, max_nodes=max_nodes).items():
-        if isinstance(result, DiagramTooLarge):
-            raise result
-        results[subject] = result
+    """Do as ``solve_each``, but raise GxsimError if a subject is too large."""
+    results = solve_each(system, order, max_nodes=max_nodes)
+    if too_large := [subject for subject in system.subjects if subject not in results]:
+        raise GxsimError(f"the decision diagram of {too_large[0]} has more than {max_nodes:,} nodes")
     return results
 
 
-def solve_each(
-    system: FaultTree, order: int = 3, *, max_nodes: int = MAX_DIAGRAM_NODES
-) -> dict[str, ExactSolution | DiagramTooLarge]:
-    """Compute the exact availability results of each subject of *system* that is small enough, keyed by subject name.
+def solve_each(system: FaultTree, order: int = 3, *, max_nodes: int = MAX_DIAGRAM_NODES) -> dict[str, ExactSolution]:
+    """Compute the exact availability results of each subject of *system*, keyed by subject name.
 
-    Cut sets have up to *order* parts. A subject whose decision diagram exceeds *max_nodes* maps to a DiagramTooLarge
-    error, which is not raised.
+    Cut sets have up to *order* parts. A subject whose decision diagram exceeds *max_nodes* is omitted.
     """
     diagrams = build_diagrams(system, list(system.subjects.values()), max_nodes)
     solved = {gate: _solve_diagram(diagram, order) for gate, diagram in diagrams.items()}
-    return {name: solved.get(gate) or DiagramTooLarge(name, max_nodes) for name, gate in system.subjects.items()}
+    return {name: solved[gate] for name, gate in system.subjects.items() if gate in solved}
 
 
 def _solve_diagram(diagram: DecisionDiagram, order: int) -> ExactSolution:

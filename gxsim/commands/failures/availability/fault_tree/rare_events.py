@@ -76,8 +76,8 @@ def _solve_or_terms(
             return []
         inputs = sorted({child for gate in too_large for child in gates[gate].inputs})
         new = {str(gate): gate for gate in inputs if gate not in solved}
-        for name, result in solve_each(replace(system, subjects=new), order).items():
-            solved[new[name]] = result if isinstance(result, ExactSolution) else None
+        results = solve_each(replace(system, subjects=new), order)
+        solved |= {gate: results.get(name) for name, gate in new.items()}
         terms |= {gate: term for gate in inputs if (term := solved[gate])}
         too_large = [gate for gate in inputs if gate not in terms]
     return list(terms.values())

@@ -67,9 +67,6 @@ class Formula:
     Equal gates are shared and constants are folded. OR and AND are special cases of at_least.
     """
 
-    FALSE = FALSE
-    TRUE = TRUE
-
     def __init__(self) -> None:
         self.gates = [Gate("constant", FALSE), Gate("constant", TRUE)]
         self._indices: dict[Gate, int] = {}

@@ -32,6 +32,9 @@ from gxsim.simulation.results.incident.dependencies import FAILING, WORKING_AGAI
 from gxsim.simulation.results.incident.timeline import INCIDENT, IncidentRow
 from gxsim.simulation.results.recovery_order import RETURNS, RecoveryOrderRow
 from gxsim.util.units import human_bytes, human_cpu
+lazy from gxsim.report.sections.channel_grids import channel_grids
+lazy from gxsim.report.sections.denied_calls import denied_calls_grid
+lazy from gxsim.report.sections.request_grids import request_grids
 
 EVENT_SOURCES = {TRUTH: "actual state", CONTROL_PLANE: "control plane", SERVICE: "clients", PEOPLE: "operator"}
 EVENT_TONES: dict[str, Tone] = {
@@ -74,26 +77,15 @@ def _single_run_grids(result: Result) -> Iterator[Grid]:
     yield refusals_grid(tables.get("refused_connections"), clock_s)
     if "connections" in tables:
         yield connections_grid(tables["connections"])
-    yield from _traffic_grids(result)
+    if "paths" in tables:
+        yield from request_grids(tables, result.case.model)
+    if "denied_calls" in tables:
+        yield denied_calls_grid(tables["denied_calls"])
+    if result.ledgers:
+        yield from channel_grids(result)
     yield from node_grids(result)
     yield from consensus_grids(result)
     yield from storage_grids(result)
-
-
-def _traffic_grids(result: Result) -> Iterator[Grid]:
-    """Yield the tables on requests and ledgers. Their modules are slow to import, and most runs have neither."""
-    if "paths" in result.tables:
-        from gxsim.report.sections.request_grids import request_grids
-
-        yield from request_grids(result.tables, result.case.model)
-    if "denied_calls" in result.tables:
-        from gxsim.report.sections.denied_calls import denied_calls_grid
-
-        yield denied_calls_grid(result.tables["denied_calls"])
-    if result.ledgers:
-        from gxsim.report.sections.channel_grids import channel_grids
-
-        yield from channel_grids(result)
 
 
 def _list_grid(name: str, title: str, heading: str, texts: Sequence[str]) -> Grid:

@@ -1,6 +1,5 @@
 """The detail tables on nodes: failures, quorum, load and N-1 headroom."""
 
-from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
@@ -16,6 +15,7 @@ from gxsim.report.text.table_drawing import draw_table
 from gxsim.simulation.results.nodes import NODES, NodeLoadRow, initial_usage_coverage
 from gxsim.simulation.results.quorum import QUORUM, QuorumIntervalRow
 from gxsim.simulation.results.workloads import NODE_LOSSES, NodeLossRow
+from gxsim.util.grouping import group_by
 from gxsim.util.units import human_bytes, human_cpu
 
 MAX_NODES = 10  # in a chart
@@ -36,17 +36,10 @@ class RankedNodes(NamedTuple):
 
 def rank_nodes(nodes: Sequence[NodeLoadRow]) -> RankedNodes:
     """Rank the nodes of the table ``nodes``: those whose load changes first, then the fullest first."""
-    loads = _loads_by_node(nodes)
+    loads = group_by(nodes, lambda load: load.node)
     changed = {node for node in loads if len(set(map(_reserved_amounts, loads[node]))) > 1}
     names = sorted(loads, key=lambda node: (node not in changed, -max(map(_requested_share, loads[node]))))
     return RankedNodes(names, len(changed))
-
-
-def _loads_by_node(nodes: Sequence[NodeLoadRow]) -> dict[str, list[NodeLoadRow]]:
-    loads = defaultdict[str, list[NodeLoadRow]](list)
-    for load in nodes:
-        loads[load.node].append(load)
-    return loads
 
 
 def _reserved_amounts(load: NodeLoadRow) -> tuple[int, ...]:
@@ -119,7 +112,7 @@ def _quorum(result: Result) -> Grid:
 def _load(result: Result) -> Grid:
     """Tabulate the requests, limits and usage of each node as percentages of allocatable."""
     nodes = NODES.read(result.tables)
-    loads, rows = _loads_by_node(nodes), []
+    loads, rows = group_by(nodes, lambda load: load.node), []
     for node in rank_nodes(nodes).names:
         moments = loads[node]
         is_partial = any(load.pods_with_usage < load.pods_running for load in moments)

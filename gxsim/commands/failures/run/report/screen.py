@@ -33,9 +33,9 @@ from gxsim.report.failures.races import race_caveats, race_facts, race_grids
 from gxsim.report.failures.user_fixes import load_caveats
 from gxsim.report.sections.beyond_horizon import horizon_caveats
 from gxsim.report.sections.node_pools import describe_pool_response, find_pool_tables
-from gxsim.report.text.grid import Grid
 from gxsim.util.sentences import Option, gxsim_command, join_sentences
 from gxsim.util.units import DAY_S, human_time
+lazy from gxsim.commands.failures.run.report.details import run_details
 
 
 def run_answer(
@@ -86,7 +86,7 @@ def summary_answer(summary: RunSummary, *, with_fixes: bool = True) -> Answer:
             not_checked=[*race_caveats(races), *_list_unchecked(result)],
             next_step=_choose_next_step(summary),
         ),
-        details=lambda: [*race_grids(races), *_details(summary)],
+        details=lambda: [*race_grids(races), impact_details(summary.rows), *run_details(result)],
         document=lambda: result_document(result, headline, [*findings, *checked]),
         main_table="services",
         list_tables=lambda: result.tables,
@@ -140,9 +140,3 @@ def _list_unchecked(result: Result) -> Iterator[str]:
     yield from expectation_caveats(result)
     if result.runs > 1:
         yield f"Durations are from the first of {result.runs} runs."
-
-
-def _details(summary: RunSummary) -> list[Grid]:
-    from gxsim.commands.failures.run.report.details import run_details  # start-up time: only -v and the page need them
-
-    return [impact_details(summary.rows), *run_details(summary.result)]

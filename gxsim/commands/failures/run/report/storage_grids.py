@@ -3,6 +3,7 @@
 import math
 from collections import defaultdict
 from collections.abc import Iterator
+from operator import attrgetter
 
 from msgspec import structs
 
@@ -14,9 +15,10 @@ from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.report.text.table_drawing import draw_table
 from gxsim.simulation.results.degradations import empty_disk_caveat
 from gxsim.simulation.results.disks import DISKS, NodeDiskRow
-from gxsim.simulation.results.full_disks import FULL_DISKS, FullDiskRow
+from gxsim.simulation.results.full_disks import FULL_DISKS
 from gxsim.simulation.results.volumes import VOLUMES, NodeVolumeRow
 from gxsim.simulation.storage.byte_format import format_size
+from gxsim.util.grouping import group_by
 
 MAX_NAMES = 3
 FULL_DISK_BEHAVIOURS = {"ends": "crashes", "refuses": "rejects writes", "drops": "drops data"}
@@ -52,9 +54,7 @@ def _disks(result: Result) -> Grid:
 
 def _full_disks(result: Result) -> Grid:
     """Tabulate how pods behave when their node's disk is full, and when they recover."""
-    groups = defaultdict[tuple[object, ...], list[FullDiskRow]](list)
-    for pod in FULL_DISKS.read(result.tables):
-        groups[pod.node, pod.from_s, pod.to_s, pod.software, pod.at_full].append(pod)
+    groups = group_by(FULL_DISKS.read(result.tables), attrgetter("node", "from_s", "to_s", "software", "at_full"))
     rows = []
     for pods in groups.values():
         recoveries_s = [pod.back_s for pod in pods if pod.back_s is not None]

@@ -19,8 +19,9 @@ from gxsim.simulation.results.jobs import JOBS
 from gxsim.simulation.results.lags import LAGS
 from gxsim.simulation.results.pods import NOT_RECOVERED, PODS
 from gxsim.simulation.results.services import SERVICES, ServiceEndpointsRow
-from gxsim.simulation.results.unrecovered import UNRECOVERED, UnrecoveredRow
+from gxsim.simulation.results.unrecovered import UNRECOVERED
 from gxsim.simulation.results.workloads import WORKLOADS
+from gxsim.util.grouping import group_by
 lazy from gxsim.monitoring.diagnosis.target_table import SCRAPE_TARGETS
 
 MAX_NAMES = 4
@@ -81,9 +82,8 @@ def _dependants(result: Result) -> Grid:
 
 def _unrecovered(result: Result) -> Grid:
     """Tabulate the pods that are not ready at the end of the run, with cause and fix."""
-    groups = defaultdict[tuple[str, ...], list[UnrecoveredRow]](list)
-    for pods in UNRECOVERED.read(result.tables):
-        groups[pods.workload, pods.cause, str(pods.why), str(pods.remedy)].append(pods)
+    unrecovered = UNRECOVERED.read(result.tables)
+    groups = group_by(unrecovered, lambda pods: (pods.workload, pods.cause, str(pods.why), str(pods.remedy)))
     rows = (
         structs.replace(min(members, key=lambda pods: pods.since_s), pods=sum(pods.pods for pods in members))
         for members in groups.values()

@@ -8,8 +8,9 @@ from typing import NamedTuple
 
 from gxsim.analysis.scenario.expectations import ONGOING_AT_END
 from gxsim.analysis.scenario.result import Result
-from gxsim.commands.failures.availability.availability import YEAR_MINUTES, parts_below, solve_tractable_subjects
+from gxsim.commands.failures.availability.availability import YEAR_MINUTES, parts_below
 from gxsim.commands.failures.availability.fault_tree.cut_sets import round_for_ranking
+from gxsim.commands.failures.availability.fault_tree.exact import solve_each
 from gxsim.commands.failures.availability.formatting import format_downtime
 from gxsim.commands.failures.availability.rates import KINDS, TARGETS, assumed_kinds, resolve_rates
 from gxsim.commands.failures.availability.structure import ClusterFaultTree, build_fault_tree
@@ -297,7 +298,7 @@ def _measure_long_run_availability(subject: AuditSubject, pattern: str) -> Measu
     system = replace(
         structure.system, subjects={service.name: structure.system.subjects[service.key] for service in matching}
     )
-    results = solve_tractable_subjects(system)
+    results = solve_each(system)
     if len(results) < len(matching):
         return not_measured("Too large to solve analytically.", lacking="a sampled estimate", command=command)
     name = max(sorted(results), key=lambda name: round_for_ranking(results[name].unavailability))
@@ -312,7 +313,7 @@ def _measure_long_run_availability(subject: AuditSubject, pattern: str) -> Measu
         system.parts[part].kind for part in parts_below(system, [*system.subjects.values(), *with_inferred.values()])
     )
     assumed = assumed_kinds(resolve_rates(subject.case), kinds)
-    solved = solve_tractable_subjects(replace(system, subjects=with_inferred))
+    solved = solve_each(replace(system, subjects=with_inferred))
     upper = max(
         [worst.unavailability, *(solved[key].unavailability if key in solved else 1.0 for key in with_inferred)]
     )

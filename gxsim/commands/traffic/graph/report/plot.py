@@ -1,14 +1,17 @@
 """Draw the dependency graph as a picture or in the DOT language, with dependencies to the right."""
 
-from collections import defaultdict
 from collections.abc import Hashable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import pairwise
 from statistics import fmean
 from textwrap import shorten
-from typing import TYPE_CHECKING, Any, Literal, NamedTuple
+from typing import Any, Literal, NamedTuple
 
 import networkx as nx
+lazy from matplotlib.axes import Axes
+lazy from matplotlib.lines import Line2D
+lazy from matplotlib.patches import Patch, PathPatch, Rectangle
+lazy from matplotlib.path import Path
 
 from gxsim.commands.traffic.graph.graph import GraphAnswer
 from gxsim.commands.traffic.graph.report.screen import graph_headline
@@ -18,11 +21,8 @@ from gxsim.report.charts.palette import LIGHT
 from gxsim.report.charts.short_labels import shorten_labels
 from gxsim.report.text.printable import printable_line
 from gxsim.simulation.dependencies.graph import FROM_OBJECTS, HOST_KINDS, INFERRED, PATH, SERVICE, UNKNOWN, Vertex
-
-if TYPE_CHECKING:
-    from matplotlib.axes import Axes
-
-    from gxsim.report.charts.canvas import ShownFigure
+from gxsim.util.grouping import group_by
+lazy from gxsim.report.charts.canvas import ShownFigure
 
 MAX_BOXES, MAX_LETTERS = 400, 34
 MAX_ISOLATED = 15  # more boxes without an arrow would bury the graph
@@ -139,8 +139,6 @@ def _quoted(*lines: str) -> str:
 
 def figure(drawing: Drawing) -> ShownFigure:
     """Draw the graph. Raises ScenarioError if it has too many boxes to be legible."""
-    from gxsim.report.charts.canvas import ShownFigure
-
     drawing, omitted = _drop_isolated(drawing)
     if len(drawing.boxes) > MAX_BOXES:
         problem = f"{len(drawing.boxes)} objects are too many to draw (limit: {MAX_BOXES})"
@@ -222,9 +220,7 @@ def _heights(stops: Sequence[Hashable], columns: Mapping[Hashable, int], passing
 
     Each column is ordered by the mean offset of its members' neighbours in the graph *passing*.
     """
-    by_column = defaultdict[int, list[Hashable]](list)
-    for stop in stops:
-        by_column[columns[stop]].append(stop)
+    by_column = group_by(stops, columns.__getitem__)
     heights = dict.fromkeys(stops, 0.0)
     for sweep in range(2 * SWEEPS + 1):
         for column in sorted(by_column, reverse=bool(sweep % 2)):
@@ -240,9 +236,6 @@ def _heights(stops: Sequence[Hashable], columns: Mapping[Hashable, int], passing
 
 def _draw_piece(axes: Axes, arrow: Arrow, start: Point, end: Point, *, is_last: bool) -> None:
     """Draw the segment of *arrow* between two adjacent columns."""
-    from matplotlib.patches import PathPatch
-    from matplotlib.path import Path
-
     (x, y), left = end, start[0] + WIDTH
     is_beside = start[0] == x  # in a cycle: out to the right, and back
     middle = left + 0.5 if is_beside else (left + x) / 2
@@ -254,8 +247,6 @@ def _draw_piece(axes: Axes, arrow: Arrow, start: Point, end: Point, *, is_last: 
 
 
 def _draw_box(axes: Axes, box: Box, place: Point) -> None:
-    from matplotlib.patches import Rectangle
-
     x, y = place
     axes.add_artist(
         Rectangle((x, y - HEIGHT / 2), WIDTH, HEIGHT, facecolor=box.fill, edgecolor=LIGHT["faint"], lw=0.6, zorder=3)
@@ -266,9 +257,6 @@ def _draw_box(axes: Axes, box: Box, place: Point) -> None:
 
 
 def _legend(axes: Axes, drawing: Drawing) -> None:
-    from matplotlib.lines import Line2D
-    from matplotlib.patches import Patch
-
     used = {arrow.colour for arrow in drawing.arrows}
     handles: list[Any] = [Line2D([], [], color=LIGHT[c], label=text) for c, text in LEGEND.items() if LIGHT[c] in used]
     if any(arrow.inferred for arrow in drawing.arrows):

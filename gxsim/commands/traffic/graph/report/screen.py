@@ -1,6 +1,6 @@
 """The report of ``gxsim graph``: what each workload depends on."""
 
-from collections import Counter, defaultdict
+from collections import Counter
 from collections.abc import Iterator, Sequence
 
 from gxsim.analysis.base.fix_table import list_fixes, select_fixes
@@ -21,7 +21,8 @@ from gxsim.report.common.block import Block
 from gxsim.report.common.document import tables_document
 from gxsim.report.text.formatting import counted, duration, listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, headings, row
-from gxsim.simulation.dependencies.graph import FROM_OBJECTS, INFERRED, UNKNOWN, Dependency, Vertex
+from gxsim.simulation.dependencies.graph import FROM_OBJECTS, INFERRED, UNKNOWN, Dependency
+from gxsim.util.grouping import group_by
 
 MAX_TARGETS_LENGTH = 45  # characters, so that a row fits one line
 
@@ -82,9 +83,8 @@ def _list_blocks(result: GraphAnswer) -> Iterator[Block]:
 
 def _summary_grid(edges: Sequence[Dependency], denied: Sequence[Dependency]) -> Grid:
     """Tabulate the dependencies *edges* with one row per dependent object, those with a *denied* dependency first."""
-    by_source, denied_edges = defaultdict[Vertex, list[Dependency]](list), set(denied)
-    for edge in sorted(edges, key=lambda edge: edge not in denied_edges):
-        by_source[edge.source].append(edge)
+    denied_edges = set(denied)
+    by_source = group_by(sorted(edges, key=lambda edge: edge not in denied_edges), lambda edge: edge.source)
     namespaces = {source.namespace for source in by_source}
     shared = namespaces.pop() if len(namespaces) == 1 else ""
     rows = []

@@ -1,7 +1,6 @@
 """The report of ``gxsim ledger``: stalls, write latency and capacity of each Fabric channel."""
 
 import math
-from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from functools import partial
 
@@ -40,6 +39,7 @@ from gxsim.report.sections.channel_grids import (
 )
 from gxsim.report.text.formatting import approximate_duration, counted, duration, listed, time_of_day
 from gxsim.report.text.grid import Cell, Grid, Heading, row
+from gxsim.util.grouping import group_by
 from gxsim.util.sentences import Option, Sentence, gxsim_command, join_sentences
 
 TIMED_EFFECTS = (Effect.DOWN, Effect.AT_RISK, Effect.STALLS, Effect.PROJECTION_LAGS)  # reported by their duration
@@ -96,9 +96,7 @@ def _describe_worst(result: LedgerAnswer, channel: str) -> str:
 
 def _impact_blocks(result: LedgerAnswer) -> Iterator[Block]:
     """Yield a block for each kind of impact on each channel. The first does not repeat the headline."""
-    fixes, groups = list_fixes(result.fixes), defaultdict[str, list[Impact]](list)
-    for impact in result.impacts:
-        groups[identify_impact(impact)].append(impact)
+    fixes, groups = list_fixes(result.fixes), group_by(result.impacts, identify_impact)
     for position, (key, impacts) in enumerate(groups.items()):
         texts = [_describe_impact(result, impact) for impact in impacts]
         sentences = list(dict.fromkeys(sentence for text in texts for sentence in (text.statement, text.cause)))
@@ -167,10 +165,9 @@ def _find_assumption(result: LedgerAnswer, channel: str) -> Assumption | None:
 def _describe_impact(result: LedgerAnswer, impact: Impact) -> ChannelText:
     """Word *impact*, marking any count or rate of writes that is assumed."""
     text = describe_channel_impact(impact, result.result)
-    statement = text.statement
-    if impact.effect not in TIMED_EFFECTS:
-        statement = mark_assumed(statement, _find_assumption(result, impact.name))
-    return text._replace(statement=statement)
+    if impact.effect in TIMED_EFFECTS:
+        return text
+    return text._replace(statement=mark_assumed(text.statement, _find_assumption(result, impact.name)))
 
 
 def _describe_healthy(result: LedgerAnswer) -> str:

@@ -18,6 +18,7 @@ from gxsim.report.text.formatting import latency, listed, percent
 from gxsim.report.text.printable import printable_line
 from gxsim.traffic.results.assumed_steps import find_untimed_paths
 from gxsim.traffic.results.tables import ALL, TrafficIntervalRow, WaterfallRow
+from gxsim.util.grouping import group_by
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -147,12 +148,9 @@ def _list_step_panels(result: PathsAnswer, canvas: Canvas) -> list[_PathsPanel]:
 def _measure_steps(waterfall: Table[WaterfallRow]) -> dict[str, dict[str, float]]:
     """Return the mean time per request in each of the ``PARTS`` of each step, in the first phase of the run."""
     users, first_phase = all_users(waterfall), next((visit.phase for visit in waterfall.records()), None)
-    by_path = defaultdict[str, list[WaterfallRow]](list)
-    for visit in waterfall.records():
-        if visit.population in users and visit.phase == first_phase:
-            by_path[visit.path].append(visit)
+    visits = (visit for visit in waterfall.records() if visit.population in users and visit.phase == first_phase)
     rows: list[WaterfallRow] = []
-    for steps in by_path.values():
+    for steps in group_by(visits, lambda visit: visit.path).values():
         if steps[-1].step == RESPONSE and all(step.service_s is not None for step in steps):
             rows += steps
     requests = sum(row.visits for row in rows if row.step == RESPONSE)
@@ -201,9 +199,7 @@ class _Steps(NamedTuple):
 def _list_course_panels(result: PathsAnswer) -> list[_PathsPanel]:
     """Return a panel each for failures, slowdowns and retries, if the run has them."""
     table: Table[TrafficIntervalRow] = result.tables["traffic_over_time"]
-    by_population = defaultdict[str, list[TrafficIntervalRow]](list)
-    for interval in table.records():
-        by_population[interval.population].append(interval)
+    by_population = group_by(table.records(), lambda interval: interval.population)
     overall = [interval for name in all_users(table) for interval in by_population[name]]
     by_population.pop(ALL, None)
     panels = (

@@ -51,7 +51,8 @@ def describe_incident(result: PathsAnswer) -> Iterator[str]:
 
 def find_triggers(result: PathsAnswer) -> Iterator[str]:
     """Yield a description of each fault and load peak that may have caused requests to fail."""
-    for cause in find_failure_causes(result.failures, result.fault_events, result.tables.get("overloads")):
+    faults = result.health.timeline.fault_events
+    for cause in find_failure_causes(result.failures, faults, result.tables.get("overloads")):
         if isinstance(cause, LoadIncrease):
             yield LOAD_RISES[cause.kind].format(cause.population)
         else:

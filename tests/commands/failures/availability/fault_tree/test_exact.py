@@ -10,7 +10,7 @@ import pytest
 
 from gxsim.commands.failures.availability.fault_tree import binary_diagrams, cut_sets
 from gxsim.commands.failures.availability.fault_tree.bounds import UnionEstimator
-from gxsim.commands.failures.availability.fault_tree.exact import DiagramTooLarge, ExactSolution, solve, solve_each
+from gxsim.commands.failures.availability.fault_tree.exact import ExactSolution, solve, solve_each
 from gxsim.commands.failures.availability.fault_tree.rare_events import approximate
 from gxsim.commands.failures.availability.fault_tree.system import (
     FALSE,
@@ -20,6 +20,7 @@ from gxsim.commands.failures.availability.fault_tree.system import (
     Formula,
     RepairablePart,
 )
+from gxsim.errors import GxsimError
 
 SEEDS = range(40)
 
@@ -153,9 +154,9 @@ def test_a_part_that_never_fails_is_in_no_cut_set():
 
 def test_only_the_subject_that_is_too_large_has_no_result():
     results = solve_each(replicas(20, 10), max_nodes=50)
-    assert isinstance(results["group"], DiagramTooLarge)
+    assert "group" not in results
     assert results["first"].unavailability == close(0.001)
-    with pytest.raises(DiagramTooLarge, match="group has more than 50 nodes"):
+    with pytest.raises(GxsimError, match="group has more than 50 nodes"):
         solve(replicas(20, 10), max_nodes=50)
 
 
@@ -226,7 +227,7 @@ def test_a_full_manager_gives_up_only_the_gate_that_does_not_fit(monkeypatch):
     expected = solve(system)
     monkeypatch.setattr(binary_diagrams, "NODE_CAPACITY", 100)
     results = solve_each(system)
-    assert isinstance(results.pop("half"), DiagramTooLarge)
+    assert "half" not in results
     assert results == {name: expected[name] for name in pairs}
 
 
@@ -240,4 +241,4 @@ def test_a_manager_makes_room_by_dropping_what_is_no_longer_used(monkeypatch):
 def test_a_gate_with_more_bits_than_the_stack_holds_is_too_large(monkeypatch):
     monkeypatch.setattr(binary_diagrams, "MAX_BITS", 5)
     assert isinstance(solve_each(replicas(5, 2))["group"], ExactSolution)
-    assert isinstance(solve_each(replicas(6, 2))["group"], DiagramTooLarge)
+    assert "group" not in solve_each(replicas(6, 2))

@@ -60,7 +60,7 @@ def test_given_axes_get_the_load_curve(healthy):
 def test_a_run_with_failed_requests_shows_them_and_sweeps_no_load(monkeypatch):
     fault = {"kind": "NodeChaos", "action": "node-stop", "selector": {"nodes": ["worker-2"]}, "at": "1m"}
     reply = gxsim.cluster(SHOP, MODEL, document("Scenario", horizon="3m", faults=[fault])).paths(advise=False)
-    monkeypatch.setattr(simulate, "sweep_load", None)
+    monkeypatch.setattr(simulate, "sweep_paths", None)
     figure = reply.plot()
     assert figure.texts[0].get_text().startswith("OUTAGE")
     assert [ax.get_title("left") for ax in figure.axes] == ["At worst, 100% of requests fail."]

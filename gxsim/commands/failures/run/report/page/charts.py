@@ -26,6 +26,7 @@ from gxsim.report.text.formatting import counted
 from gxsim.simulation.results.nodes import NODES, NodeLoadRow
 from gxsim.simulation.results.quorum import QuorumSeries
 from gxsim.simulation.results.services import SERVICE_INTERVALS, ServiceIntervalRow
+from gxsim.util.grouping import group_by
 from gxsim.util.kernels.quorum import majority
 
 if TYPE_CHECKING:
@@ -88,9 +89,7 @@ def node_picture(result: Result, span: TimeSpan, shown: Sequence[NodePods]) -> P
 
 def service_picture(result: Result, span: TimeSpan, shown: Sequence[str]) -> Picture:
     """Draw two bars per Service: its actual state, hatched until detected, and that of its EndpointSlices."""
-    intervals: dict[str, list[ServiceIntervalRow]] = defaultdict(list)
-    for row in SERVICE_INTERVALS.read(result.tables):
-        intervals[row.service].append(row)
+    intervals = group_by(SERVICE_INTERVALS.read(result.tables), lambda row: row.service)
     bars = _Bars(span)
     for base, name in zip(bases(shown), shown, strict=True):
         for part in (ACTUAL, REPORTED):

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -14,10 +14,9 @@ from gxsim.loader.files.file_names import portable_note
 from gxsim.model.base.notes import LEFT_OUT, NoGap, Note
 from gxsim.report.charts.time_axis import CLOSE_S, STEPS_S, all_marks
 from gxsim.report.text.formatting import duration, listed
-
-if TYPE_CHECKING:
-    from gxsim.analysis.scenario.dashboards import PanelData
-    from gxsim.monitoring.diagnosis.panels import Dashboard
+lazy from gxsim.analysis.scenario.dashboards import PanelData, evaluate_dashboards
+lazy from gxsim.commands.failures.run.report.page.panel_pictures import panel_picture
+lazy from gxsim.monitoring.diagnosis.panels import Dashboard
 
 MAX_COARSE, MAX_FINE, FINE_S = 120, 240, 15  # evaluation times over the whole run, and after its faults
 ROW_HEIGHT, MAX_NAMES = 44, 8
@@ -76,18 +75,11 @@ def _text(note: Note, result: Result) -> str:
 
 def _section(result: Result) -> DashboardSection:
     """Evaluate the dashboards over the run, and draw each panel that has data as SVG."""
-    from gxsim.analysis.scenario.dashboards import evaluate_dashboards
-    from gxsim.commands.failures.run.report.page.panel_pictures import (  # start-up time: only a page needs series
-        Sampling,
-        panel_picture,
-    )
-
     times_s, how_often = _times_s(result)
     evaluated = evaluate_dashboards(result, times_s)
-    sampling = Sampling(evaluated.times_s, evaluated.downtimes_s)
 
     def drawn(graph: PanelData) -> DrawnPanel:
-        title, picture = graph.panel.title, panel_picture(result, graph, sampling)
+        title, picture = graph.panel.title, panel_picture(result, graph, evaluated)
         panel = Panel(title, ROW_HEIGHT * len(graph.lines), lambda: picture, is_whole_run=True)
         label = f"{title}: {'; '.join(reading.label for reading in picture.readings)}"
         alike = [

@@ -1,7 +1,5 @@
 """The detail tables that only the page of a run shows, because they are long or rarely needed."""
 
-from collections import defaultdict
-
 from msgspec import structs
 
 from gxsim.analysis.scenario.result import Result
@@ -14,11 +12,12 @@ from gxsim.report.common.unknown import UNKNOWN_CELL
 from gxsim.report.text.formatting import percent
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.report.text.table_drawing import draw_table
-from gxsim.simulation.results.events import EVENTS, EventRow
+from gxsim.simulation.results.events import EVENTS
 from gxsim.simulation.results.incident.timeline import INCIDENT, INCIDENT_OBJECTS, IncidentObjectRow
 from gxsim.simulation.results.nodes import DOCUMENTED_LOAD
 from gxsim.simulation.results.placement import PLACEMENT
 from gxsim.simulation.results.pods import PODS
+from gxsim.util.grouping import group_by
 
 
 def page_details(result: Result) -> list[Grid]:
@@ -70,9 +69,7 @@ def _timeline_objects(result: Result) -> Grid:
 
 def _events(result: Result) -> Grid:
     """Tabulate the Kubernetes events, grouped by reason and object kind."""
-    groups = defaultdict[tuple[str, str], list[EventRow]](list)
-    for event in EVENTS.read(result.tables):
-        groups[event.reason, event.kind].append(event)
+    groups = group_by(EVENTS.read(result.tables), lambda event: (event.reason, event.kind))
     rows = (
         structs.replace(
             max(events, key=lambda event: event.count),

@@ -57,10 +57,6 @@ def describe_nodes(result: Result) -> str:
     return "No node goes down"
 
 
-def describe_replicas(count: int) -> str:
-    return f"{counted(count, 'replica')} {plural(count, 'fails', 'fail')}"
-
-
 def describe_quorum(groups: Sequence[QuorumSeries]) -> str:
     """Name the *groups* that have too few members up at some time."""
     if names := [group.name for group in groups if group.up.min() < majority(group.voters)]:

@@ -1,12 +1,11 @@
 """Draw a dashboard panel with a row per series, all on one scale."""
 
 import math
-from collections.abc import Callable, Sequence
-from typing import NamedTuple
+from collections.abc import Callable
 
 import numpy as np
 
-from gxsim.analysis.scenario.dashboards import ChartLine, PanelData
+from gxsim.analysis.scenario.dashboards import ChartLine, Dashboards, PanelData
 from gxsim.analysis.scenario.result import Result
 from gxsim.commands.failures.run.report.page.charts import BAND, bases, over_time, step_outline
 from gxsim.monitoring.diagnosis.panels import DashboardPanel, Unit
@@ -39,30 +38,23 @@ FORMATS: dict[Unit, Callable[[float], str]] = {
 }
 
 
-class Sampling(NamedTuple):
-    """The evaluation times, of which the last is the end of the run, and the downtimes of Prometheus."""
-
-    times_s: Floats
-    away_s: Sequence[tuple[float, float]]
-
-
-def panel_picture(result: Result, graph: PanelData, sampling: Sampling) -> Picture:
+def panel_picture(result: Result, graph: PanelData, dashboards: Dashboards) -> Picture:
     """Draw the series of *graph* over the whole run. A row is empty where its series has no value."""
     panel, lines, horizon_s = graph.panel, graph.lines, result.timeline.horizon_s
     unsummed = np.array([line.values for line in lines if not _is_sum(panel, line)])
     outlines = [
         outline
         for base, line in zip(bases(lines), lines, strict=True)
-        for outline in _outlines(sampling, base, _heights(panel, line.values, np.append(unsummed, line.values)))
+        for outline in _outlines(dashboards, base, _heights(panel, line.values, np.append(unsummed, line.values)))
     ]
-    away = [rectangle(from_s, min(to_s, horizon_s), 0, len(lines)) for from_s, to_s in sampling.away_s]
+    away = [rectangle(from_s, min(to_s, horizon_s), 0, len(lines)) for from_s, to_s in dashboards.downtimes_s]
     areas = [Area(outlines, "warn" if panel.is_harm else "answering", outlined=True), Area(away, "line")]
     return over_time(
         result,
         TimeSpan("", 0.0, horizon_s),
         [_label(panel, line) for line in lines],
         [area for area in areas if area.polygons],
-        tooltips=[_readings(panel, line, sampling) for line in lines],
+        tooltips=[_readings(panel, line, dashboards) for line in lines],
     )
 
 
@@ -82,11 +74,11 @@ def _heights(panel: DashboardPanel, values: Floats, scale: Floats) -> Floats:
     return np.ceil(LEVELS * (values - low) / (high - low or 1.0)) / LEVELS
 
 
-def _outlines(sampling: Sampling, base: int, heights: Floats) -> list[list[Point]]:
+def _outlines(dashboards: Dashboards, base: int, heights: Floats) -> list[list[Point]]:
     """Return a polygon above the y coordinate *base* for each stretch of *heights* without NaN."""
     stretches = (slice(first, past + 1) for first, past in zip(*runs(~np.isnan(heights[:-1])), strict=True))
     floor = np.full(len(heights), float(base))
-    return [step_outline(sampling.times_s[part], floor[part], base + BAND * heights[part]) for part in stretches]
+    return [step_outline(dashboards.times_s[part], floor[part], base + BAND * heights[part]) for part in stretches]
 
 
 def _label(panel: DashboardPanel, line: ChartLine) -> str:
@@ -100,14 +92,14 @@ def _label(panel: DashboardPanel, line: ChartLine) -> str:
     return f"{name}: {between.join(dict.fromkeys((lowest, highest)))}{gaps}"
 
 
-def _readings(panel: DashboardPanel, line: ChartLine, sampling: Sampling) -> list[tuple[float, str]]:
+def _readings(panel: DashboardPanel, line: ChartLine, dashboards: Dashboards) -> list[tuple[float, str]]:
     """Return the tooltip of *line* from each of its changes on."""
     to_text, filled = FORMATS[panel.unit], np.nan_to_num(line.values, nan=np.finfo(float).max)
     changes = np.append(0, np.flatnonzero(filled[1:] != filled[:-1]) + 1)
     steps = {
         time_s: NO_VALUE if math.isnan(value) else to_text(value)
-        for time_s, value in zip(sampling.times_s[changes].tolist(), line.values[changes].tolist(), strict=True)
+        for time_s, value in zip(dashboards.times_s[changes].tolist(), line.values[changes].tolist(), strict=True)
     }
-    for from_s, to_s in sampling.away_s:
+    for from_s, to_s in dashboards.downtimes_s:
         steps = {to_s: NO_VALUE} | steps | {from_s: PROMETHEUS_DOWN}
     return sorted(steps.items())

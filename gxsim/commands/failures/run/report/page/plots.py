@@ -265,7 +265,7 @@ def _failed_pods(result: Result, extent: Extent, max_rows: int = MAX_PODS) -> Ch
     caption = "Each row follows a failed pod and its replacements."
     panels = _over_time(result, replica_picture, shown, 42, extent)
     left_out = _left_out(len(shown), len(replicas), "failed pods")
-    title = messages.describe_replicas(len(replicas))
+    title = f"{counted(len(replicas), 'replica')} {plural(len(replicas), 'fails', 'fail')}"
     return Chart("pods", title, caption, legend, panels, overview=False, left_out=left_out, table="pods")
 
 
