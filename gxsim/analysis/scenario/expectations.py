@@ -27,8 +27,7 @@ from gxsim.analysis.scenario.alert_delays import (
     soonest_bounds_s,
 )
 from gxsim.analysis.scenario.data_loss import WRITES_LOST
-from gxsim.analysis.scenario.downtimes import DOWNTIMES, reads_downtimes
-from gxsim.analysis.scenario.pauses import PAUSES
+from gxsim.analysis.scenario.downtimes import DOWNTIMES, PAUSES, reads_downtimes
 from gxsim.analysis.scenario.quorum_tables import CONSENSUS_GROUPS
 from gxsim.analysis.targets.applications import matches_pattern
 from gxsim.errors import ExpectationError, raise_all

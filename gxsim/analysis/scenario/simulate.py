@@ -21,11 +21,10 @@ from gxsim.analysis.runs.seeds import check_runs, start_extra_runs
 from gxsim.analysis.runs.tables import TABLE_NAMES, RunTables
 from gxsim.analysis.scenario.data_loss import WRITES_LOST, check_restores, writes_lost_table
 from gxsim.analysis.scenario.data_plane import DataPlaneResult, simulate_consensus, simulate_data_plane
-from gxsim.analysis.scenario.downtimes import DOWNTIMES, reads_downtimes
+from gxsim.analysis.scenario.downtimes import DOWNTIMES, PAUSES, pauses_table, reads_downtimes
 from gxsim.analysis.scenario.expectations import ExpectationResult, evaluate_expectations
 from gxsim.analysis.scenario.failure_headroom import node_failure_headroom
 from gxsim.analysis.scenario.impacts import measure_downtimes, with_impacts
-from gxsim.analysis.scenario.pauses import PAUSES, pauses_table
 from gxsim.analysis.scenario.result import Result
 from gxsim.analysis.state.initial_state import build_initial_state, tie_breaker
 from gxsim.analysis.utilisation.meter import LoadMeter

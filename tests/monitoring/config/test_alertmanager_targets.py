@@ -5,7 +5,7 @@ import json
 import pytest
 
 import gxsim
-from gxsim.commands.failures.alerts.report.tables import alert_remarks
+from gxsim.commands.failures.alerts.report.screen import alert_remarks
 from gxsim.loader.case import load_case
 from gxsim.model.prometheus.alertmanager import TimeInterval
 from gxsim.model.prometheus.labels import Matcher

@@ -1,14 +1,15 @@
 """Find which alerts fire after which failure and who is notified. This is the function behind ``gxsim alerts``."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import Any
 
 import numpy as np
 
-from gxsim.analysis.base.fix_table import tabulate_fixes
+from gxsim.analysis.base.fix_table import Fix, Label, tabulate_fixes
 from gxsim.analysis.base.result import tables_by_name
+from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.gaps.gaps import touches_of_run
 from gxsim.analysis.inputs.case import Input, resolve_case
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
@@ -24,8 +25,7 @@ from gxsim.analysis.runs.work_budget import estimate_work
 from gxsim.analysis.scenario.alert_runs import AlertRuns
 from gxsim.analysis.scenario.expectations import evaluate_expectations
 from gxsim.analysis.scenario.monitored import summarise_monitored_input
-from gxsim.commands.failures.alerts.fixes import find_fixes
-from gxsim.commands.failures.alerts.result import Alerting
+from gxsim.commands.failures.alerts.result import AlertConcern, Alerting, judge_failure
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.nodes.node_shape import EXAMPLE
 from gxsim.model.base.input_limits import LIMIT_FACTOR, format_limit
@@ -38,8 +38,14 @@ from gxsim.simulation.results.lags import lag_table
 from gxsim.simulation.results.scope import resolve_scope
 from gxsim.util.gc_tuning import collector_paused
 from gxsim.util.progress import SIMULATE, step
+from gxsim.util.units import listed
 
 MAX_MATRIX_SIZE = 1_000_000 * LIMIT_FACTOR  # Failures times pods in the cluster.
+ACTIONS = {
+    AlertConcern.STALE_DATA: "Alert on the lag of the data, and route that alert to a receiver.",
+    AlertConcern.DENIED_CONNECTIONS: "Allow the denied connections in your NetworkPolicies.",
+    AlertConcern.FALSE_ALARMS: "Change the expression or threshold, so that the alert fires only in a failure.",
+}
 
 
 def alerts(
@@ -176,3 +182,43 @@ def _beginning(runs: AlertRuns, tables: Mapping[str, Table]) -> InputSummary:
     return summarise_monitored_input(runs.start, runs.setup).with_notes(
         [*attribution_notes(tables["alerts"]), *runs.notes, *policy_notes]
     )
+
+
+def find_fixes(result: Alerting) -> Iterator[Fix]:
+    """Yield what to do about each concern. While Prometheus is down, missed failures need nothing else."""
+    if result.absent:
+        yield _to_do("Get Prometheus running before you rely on any alert.", AlertConcern.ABSENT_PROMETHEUS)
+    if broken := list(dict.fromkeys(rule.alert for rule in result.broken_rules)):
+        yield _to_do(f"Correct {listed(broken, 3)}.", AlertConcern.BROKEN_RULES)
+    for concern, action in ACTIONS.items():
+        if result.concerns[concern] > Verdict.OK:
+            yield _to_do(action, concern)
+    if not result.absent:
+        yield from _advise_on_coverage(result)
+
+
+def _advise_on_coverage(result: Alerting) -> Iterator[Fix]:
+    """Yield what to do about the worst of the failures that notify no one."""
+    worst = result.concerns[AlertConcern.COVERAGE]
+    failures = (failure for failure in result.alert_failures.records() if failure.notified_after_s is None)
+    missed = [failure for failure in failures if judge_failure(failure) is worst]
+    if missed and worst is Verdict.UNKNOWN:
+        action = "Cause this failure in a test cluster, and see who is notified. The input cannot settle that."
+        yield _to_do(action, AlertConcern.COVERAGE)
+        return
+    if any(not failure.alerts for failure in missed):
+        action = "Alert on Services without ready endpoints, and monitor Prometheus from outside the cluster."
+        if worst < Verdict.AT_RISK:
+            action = "Add an alert for this failure, unless it needs no response. It takes down no Service."
+        yield _to_do(action, AlertConcern.COVERAGE)
+    undelivered: dict[str, list[str]] = {}
+    for failure in missed:
+        if failure.alerts and failure.why_not:
+            undelivered.setdefault(failure.why_not, []).extend(failure.alerts)
+    for why_not, alerts in undelivered.items():
+        names = listed(list(dict.fromkeys(alerts)), 2)
+        yield _to_do(f"Repair the delivery of {names}: {why_not}.", AlertConcern.COVERAGE)
+
+
+def _to_do(action: str, concern: AlertConcern) -> Fix:
+    return Fix(Label.TO_DO, action, (concern.name,))

@@ -1,10 +1,11 @@
 """Build the multi-valued decision diagram of a gate, in which each node tests the state of one part."""
 
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import closing
 from dataclasses import dataclass, replace
 from functools import cached_property, partial
+from itertools import pairwise
 from typing import NamedTuple
 
 import numpy as np
@@ -16,14 +17,12 @@ from gxsim.commands.failures.availability.fault_tree.binary_diagrams import (
     EncodedEvent,
     compile_bdd,
 )
-from gxsim.commands.failures.availability.fault_tree.part_order import depth_first_order, given_order, interleaved_order
 from gxsim.commands.failures.availability.fault_tree.part_states import PartStates, StateShares, compute_part_states
 from gxsim.commands.failures.availability.fault_tree.system import TRUE, FailureEffect, FaultTree, Formula
 from gxsim.util.grouping import group_by
 from gxsim.util.progress import SIMULATE, step
 
-# Part orders to try, each with its share of the node limit. The first share is low, because a bad order is expensive.
-_ORDER_ATTEMPTS = ((given_order, 0.1), (depth_first_order, 0.5), (given_order, 1.0))
+_START = -1
 
 
 @dataclass(frozen=True)
@@ -130,7 +129,8 @@ class _CompiledGate(NamedTuple):
 
 def _compile_gate(coding: _StateEncoding, max_nodes: int, gate: int) -> _CompiledGate | None:
     system = coding.system
-    for order, share in _ORDER_ATTEMPTS:
+    # Each order of the parts gets a share of the node limit. The first share is low, because a bad order is expensive.
+    for order, share in ((given_order, 0.1), (depth_first_order, 0.5), (given_order, 1.0)):
         parts = order(system, [gate])
         events = _DiagramBuilder(coding, gate, parts).events
         if binary := compile_bdd(system.formula, gate, events=events, max_nodes=round(max_nodes * share)):
@@ -218,3 +218,66 @@ def _children(binary: BinaryDiagram, nodes: NDArray[np.int64], *, levels: range,
         chosen = np.where(np.arange(states) >> (levels[-1] - level) & 1, binary.high[children], binary.low[children])
         children = np.where(binary.level[children] == level, chosen, children)
     return children
+
+
+def given_order(system: FaultTree, roots: Sequence[int]) -> list[int]:
+    """Return the parts that the gates *roots* depend on, in the order of ``system.order``."""
+    parts = {system.effects[event].part for event in system.formula.events_below(roots)}
+    return [part for part in system.order if part in parts]
+
+
+def depth_first_order(system: FaultTree, roots: Sequence[int]) -> list[int]:
+    """Return the parts that the gates *roots* depend on, in depth-first order. This suits hand-drawn trees."""
+    return list(dict.fromkeys(_walk_parts(system, roots)))
+
+
+def interleaved_order(system: FaultTree, roots: Sequence[int]) -> list[int]:
+    """Return the parts that the gates *roots* depend on, inserting each right after the part visited before it.
+
+    A zone is then followed by its nodes, and a node by its pods, whichever subjects they belong to.
+    """
+    following: dict[int, int | None] = {_START: None}
+    for before, part in pairwise([_START, *_walk_parts(system, roots)]):
+        if part not in following:
+            following[part], following[before] = following[before], part
+    parts = [_START]
+    while (after := following[parts[-1]]) is not None:
+        parts.append(after)
+    return parts[1:]
+
+
+def _walk_parts(system: FaultTree, roots: Sequence[int]) -> Iterator[int]:
+    """Yield parts in a depth-first walk that visits the inputs of a gate from the most widely shared to the least.
+
+    A gate that has already been visited yields its least shared part.
+    """
+    gates = system.formula.gates
+    rarest = _rarest_parts(system, roots)
+    visited = set()
+    stack = list(reversed(roots))
+    while stack:
+        gate = stack.pop()
+        if gates[gate].inputs and gate not in visited:
+            visited.add(gate)
+            stack += [gate, *sorted(gates[gate].inputs, key=lambda child: (rarest[child][0], -child))]
+        elif gate in rarest:
+            yield rarest[gate][1]
+
+
+def _rarest_parts(system: FaultTree, roots: Sequence[int]) -> dict[int, tuple[int, int]]:
+    """Map each gate to its least shared part, as (number of paths from *roots* to the part, part index)."""
+    gates = system.formula.gates
+    below = system.formula.below(roots)
+    part_by_gate = {gate: system.effects[gates[gate].number].part for gate in below if gates[gate].kind == "event"}
+    paths = defaultdict(int, dict.fromkeys(roots, 1))
+    paths_to_part: dict[int, int] = defaultdict(int)
+    for gate in reversed(below):
+        for child in gates[gate].inputs:
+            paths[child] += paths[gate]
+        if gate in part_by_gate:
+            paths_to_part[part_by_gate[gate]] += paths[gate]
+    rarest = {gate: (paths_to_part[part], part) for gate, part in part_by_gate.items()}
+    for gate in below:
+        if gates[gate].inputs:
+            rarest[gate] = min(rarest[child] for child in gates[gate].inputs)
+    return rarest

@@ -1,20 +1,24 @@
 """The report of ``gxsim run``: the impact of a scenario, and whether its expectations hold."""
 
+import dataclasses
 import math
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from typing import Any
 
 from gxsim.analysis.base.fix_table import list_fixes
 from gxsim.analysis.outage.effects import Effect, StoreLoss
 from gxsim.analysis.outage.races import RACES
+from gxsim.analysis.scenario.expectations import ExpectationResult
 from gxsim.analysis.scenario.result import Result
 from gxsim.commands.failures.run.report.expectations import (
     describe_assumed_runs,
     describe_expectations,
     expectation_caveats,
 )
-from gxsim.commands.failures.run.report.result_json import result_document
 from gxsim.commands.failures.run.report.summary import RunSummary
+from gxsim.loader.case import Case
+from gxsim.loader.files.file_names import portable_source
 from gxsim.model.base.notes import (
     ABOUT_CONTROL_PLANE_NODES,
     ABOUT_DELAYS,
@@ -24,7 +28,10 @@ from gxsim.model.base.notes import (
 )
 from gxsim.report.common.answer import Answer, Essential
 from gxsim.report.common.block import Foot, NextStep
+from gxsim.report.common.document import API_VERSION, SCHEMA_VERSION, TableDocument, to_json_types
 from gxsim.report.common.faults import describe_faults
+from gxsim.report.common.input_summary import input_summary_document
+from gxsim.report.common.recorded import recorded_lines
 from gxsim.report.common.short_node_names import with_short_node_names
 from gxsim.report.failures.arrange_risks import attach_fixes
 from gxsim.report.failures.data_recovery import disk_loss_facts
@@ -36,6 +43,8 @@ from gxsim.report.sections.node_pools import describe_pool_response, find_pool_t
 from gxsim.util.sentences import Option, gxsim_command, join_sentences
 from gxsim.util.units import DAY_S, human_time
 lazy from gxsim.commands.failures.run.report.details import run_details
+
+KIND = "Result"
 
 
 def run_answer(
@@ -140,3 +149,53 @@ def _list_unchecked(result: Result) -> Iterator[str]:
     yield from expectation_caveats(result)
     if result.runs > 1:
         yield f"Durations are from the first of {result.runs} runs."
+
+
+def result_document(result: Result, headline: str, facts: Sequence[str]) -> dict[str, Any]:
+    """Return *result* and the sentences of its answer as plain values for JSON."""
+    case = result.case
+    return to_json_types(
+        {
+            "apiVersion": API_VERSION,
+            "kind": KIND,
+            "schemaVersion": SCHEMA_VERSION,
+            "metadata": {"name": case.scenario.name},
+            "provenance": {**result.provenance, "seed": result.seed, "digests": dict(sorted(case.digests.items()))},
+            "answer": [headline, *facts],
+            **({"recorded": recorded_lines(case.scenario)} if case.scenario.incident else {}),
+            "passed": result.passed,
+            **({"runs": result.runs, "failedSeeds": result.failed_seeds} if result.runs > 1 else {}),
+            "scenario": _scenario(case),
+            "verdicts": [_verdict(verdict) for verdict in result.verdicts],
+            **({"namespace": result.namespace, "notJudged": result.not_judged} if result.namespace else {}),
+            "assumptions": result.assumptions,
+            "notModelled": _not_modelled(case),
+            **(input_summary_document(result.beginning) if result.beginning is not None else {}),
+            "tables": {name: TableDocument(table) for name, table in sorted(result.tables.items())},
+        }
+    )
+
+
+def _verdict(verdict: ExpectationResult) -> dict[str, Any]:
+    remarks = {"whyUnknown": verdict.why_unknown, "mayFailSeconds": dict(verdict.may_fail_s)}
+    remarks["source"] = verdict.expectation.source
+    entry = {"expectation": verdict.expectation.text, "observed": verdict.observed, "holds": verdict.holds}
+    return entry | {key: remark for key, remark in remarks.items() if remark}
+
+
+def _scenario(case: Case) -> dict[str, Any]:
+    """Return the scenario. One that another command built names its input as the user did."""
+    manifests = case.scenario.manifests
+    if case.document is None:
+        manifests = tuple(case.file_names.get(name, name) for name in manifests)
+    return dataclasses.asdict(dataclasses.replace(case.scenario, manifests=manifests))
+
+
+def _not_modelled(case: Case) -> list[dict[str, Any]]:
+    """List the parts of the input that gxsim does not simulate, for JSON."""
+    objects = (
+        dataclasses.replace(item, source=portable_source(item.source, case.file_names))
+        for item in case.cluster.unmodelled
+    )
+    ordered = sorted(objects, key=lambda item: (item.kind, item.name, item.source))
+    return [{name: value for name, value in dataclasses.asdict(item).items() if name != "field"} for item in ordered]

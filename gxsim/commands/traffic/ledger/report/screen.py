@@ -3,20 +3,21 @@
 import math
 from collections.abc import Iterator, Sequence
 from functools import partial
+from typing import NamedTuple
 
 from gxsim.analysis.base.assumed_load import Assumption
 from gxsim.analysis.base.fix_table import list_fixes, select_fixes
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.outage.effects import Effect
+from gxsim.analysis.outage.effects import Effect, Elapsed, WriteLoad
 from gxsim.analysis.outage.impact import Impact, worst_verdict
+from gxsim.analysis.scenario.result import Result
 from gxsim.analysis.scenario.traffic_problems import format_rate
-from gxsim.commands.traffic.ledger.fixes import CALIBRATION, identify_impact
+from gxsim.commands.traffic.ledger.fixes import CALIBRATION, find_channel_failure, find_projection, identify_impact
 from gxsim.commands.traffic.ledger.ledger import LedgerAnswer
-from gxsim.commands.traffic.ledger.report import ledger_fit
-from gxsim.commands.traffic.ledger.report.channel_failures import ChannelText, describe_channel_impact, stall_range
-from gxsim.fabric.backlog import STALLED
-from gxsim.fabric.caliper_fit import CaliperFit
-from gxsim.fabric.capacity_tables import LEDGER_LIMIT
+from gxsim.fabric.backlog import STALLED, Pause
+from gxsim.fabric.caliper_fit import CAPACITY, MANY_FAILED, CaliperFit
+from gxsim.fabric.capacity import PROJECTOR, SUBMITTER
+from gxsim.fabric.capacity_tables import LEDGER_LIMIT, LedgerLimitRow
 from gxsim.fabric.elections import find_elections, list_leaders
 from gxsim.fabric.inputs import LEDGER_INPUTS
 from gxsim.fabric.interruptions import LedgerInterruption, Stage, find_interruptions
@@ -24,14 +25,17 @@ from gxsim.fabric.series import LedgerSeries
 from gxsim.fabric.tables import LEDGER_LATENCY, get_channel_row
 from gxsim.model.base.notes import ABOUT_DELAYS, ABOUT_SERVICES
 from gxsim.model.spec.ledger import GATEWAY
+from gxsim.model.spec.model import Model
 from gxsim.report.common.answer import Answer, Detail, Essential, verdict_tone
 from gxsim.report.common.assumed import assumed_caveats, mark_assumed
 from gxsim.report.common.block import Block, Foot, NextStep
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.faults import describe_faults
 from gxsim.report.common.ranges import request_range_grids
+from gxsim.report.failures.effects import NAMES, describe_effect
 from gxsim.report.sections.channel_grids import (
     channel_grids,
+    format_known_rate,
     format_latency_range,
     latency_caveats,
     rate_range,
@@ -39,10 +43,13 @@ from gxsim.report.sections.channel_grids import (
 )
 from gxsim.report.text.formatting import approximate_duration, counted, duration, listed, time_of_day
 from gxsim.report.text.grid import Cell, Grid, Heading, row
+from gxsim.report.text.table_drawing import draw_table
 from gxsim.util.grouping import group_by
-from gxsim.util.sentences import Option, Sentence, gxsim_command, join_sentences
+from gxsim.util.sentences import Option, Sentence, as_sentence, gxsim_command, join_sentences
+from gxsim.util.units import approximate_duration, time_of_day
 
 TIMED_EFFECTS = (Effect.DOWN, Effect.AT_RISK, Effect.STALLS, Effect.PROJECTION_LAGS)  # reported by their duration
+MAX_PLAUSIBLE_SCALE = 5.0  # beyond this factor, the Model probably describes other peers or transactions
 
 
 def ledger_answer(result: LedgerAnswer, *, has_rates: bool = False) -> Answer:
@@ -69,7 +76,7 @@ def ledger_answer(result: LedgerAnswer, *, has_rates: bool = False) -> Answer:
         table=build_sweep() if has_rates else summary,
         foot=foot,
         details=lambda: [
-            *(ledger_fit.fit_grids(fit) if fit else ()),
+            *(fit_grids(fit) if fit else ()),
             *request_range_grids(result.ranges, run.seed, result.runs),
             *channel_grids(run),
             summary if has_rates else build_sweep(),
@@ -90,7 +97,7 @@ def _describe_worst(result: LedgerAnswer, channel: str) -> str:
     if impacts := result.impacts:
         return _describe_impact(result, impacts[0]).statement
     if result.fit:
-        return ledger_fit.describe_fit(result.fit)
+        return describe_fit(result.fit)
     return mark_assumed(_describe_healthy(result), _find_assumption(result, channel))
 
 
@@ -111,9 +118,9 @@ def _impact_blocks(result: LedgerAnswer) -> Iterator[Block]:
 
 
 def _fit_block(result: LedgerAnswer, fit: CaliperFit) -> Block:
-    conflicts = list(ledger_fit.fit_conflicts(fit, get_channel_row(LEDGER_LIMIT, result.result.tables, fit.channel)))
+    conflicts = list(fit_conflicts(fit, get_channel_row(LEDGER_LIMIT, result.result.tables, fit.channel)))
     outcome = "the Model contradicts the benchmark" if conflicts else "calibrated for this run only"
-    measured = [ledger_fit.describe_fit(fit)] if result.impacts else []  # otherwise it is the headline
+    measured = [describe_fit(fit)] if result.impacts else []  # otherwise it is the headline
     why = join_sentences([*measured, *conflicts]) or "gxsim fitted the peers' costs, but does not edit the Model."
     fixes = select_fixes(list_fixes(result.fixes), [CALIBRATION])
     return Block(title=f"Channel {fit.channel}: {outcome}", why=why, fixes=fixes)
@@ -231,7 +238,7 @@ def _backlog_cells(interruptions: Sequence[LedgerInterruption]) -> tuple[str, st
 
 def _list_assumptions(result: LedgerAnswer, channel: str) -> Iterator[str]:
     if result.fit:
-        yield from ledger_fit.list_fit_assumptions(result.result.case.model)
+        yield from list_fit_assumptions(result.result.case.model)
     yield from assumed_caveats(_find_assumption(result, channel))
     if any(pause.shortest_s is not None for series in result.result.ledgers for pause in series.pauses):
         yield "The stall depends on which servers Fabric picked at random. The tables show the worst pick."
@@ -245,7 +252,7 @@ def _list_assumptions(result: LedgerAnswer, channel: str) -> Iterator[str]:
 def _list_doubts(result: LedgerAnswer) -> Iterator[str]:
     run = result.result
     if result.fit:
-        yield from ledger_fit.list_fit_doubts(result.fit, run.case.model)
+        yield from list_fit_doubts(result.fit, run.case.model)
     through_gateway = (series for series in run.ledgers if series.ledger.broadcast == GATEWAY)
     if any(stall.stage is Stage.EVENT_PEER for series in through_gateway for stall in find_interruptions(series)[:1]):
         yield "Ordering stops too if the event peer is down and the clients have no other gateway."
@@ -272,3 +279,166 @@ def _describe_elections(series: LedgerSeries, clock_s: float) -> str:
     outcome = "leads again" if longest.new_leader == longest.old_leader else f"replaces {longest.old_leader}"
     resubmitted = f" ({counted(series.resubmitted, 'write')} resubmitted in this run)" if series.resubmitted else ""
     return f"{label}: {longest.new_leader} {outcome} after {duration(longest.gap_s)}{resubmitted}."
+
+
+class ChannelText(NamedTuple):
+    """The *outcome* of one impact in a few words, and the sentences on it."""
+
+    outcome: str
+    statement: str
+    cause: str = ""
+
+
+def describe_channel_impact(impact: Impact, run: Result) -> ChannelText:
+    """Word *impact*, which is on one of the channels of *run*."""
+    series = next(series for series in run.ledgers if series.name == impact.name)
+    if impact.effect in (Effect.DOWN, Effect.AT_RISK, Effect.STALLS):
+        return _describe_outage(impact, run, series)
+    if impact.effect is Effect.PROJECTION_LAGS:
+        return _describe_lag(impact, run, series)
+    if impact.effect is Effect.SATURATED:
+        return _describe_saturation(impact, run)
+    wording = describe_effect(impact)
+    clause = wording.clause.replace(NAMES, f"channel {impact.name}")
+    outcome = "loses writes" if impact.verdict is Verdict.DATA_LOSS else "does not commit all writes in time"
+    if impact.effect is Effect.NO_COMMITS:
+        outcome = "commits no write"
+    return ChannelText(outcome, as_sentence(clause))
+
+
+def stall_range(stall: Pause) -> str:
+    """Format the duration of *stall*, as a range if it depends on Fabric's random picks."""
+    longest = approximate_duration(stall.duration_s)
+    if stall.shortest_s is None:
+        return longest
+    if stall.shortest_s < 1:
+        return f"up to {longest}"
+    return " to ".join(dict.fromkeys([approximate_duration(stall.shortest_s), longest]))
+
+
+def _describe_outage(impact: Impact, run: Result, series: LedgerSeries) -> ChannelText:
+    statement = _state_outage(impact, series, run.case.scenario.clock_s)
+    if impact.effect is Effect.STALLS:
+        return ChannelText("stalls", statement)
+    outcome = "goes down" if impact.is_certain else "may go down"
+    failure = find_channel_failure(run, series.name)
+    if failure is None:  # it is down from the start
+        return ChannelText(outcome, statement, f"Root cause: {impact.origin} is down." if impact.origin else "")
+    if failure.cut:
+        return ChannelText(outcome, statement, f"Root cause: {failure.cut}.")
+    root = failure.first_cause
+    consequence = "" if failure.needs in ("", root) else f", which takes down {failure.needs}"
+    return ChannelText(outcome, statement, root and f"Root cause: {root}{consequence}.")
+
+
+def _state_outage(impact: Impact, series: LedgerSeries, clock_s: float) -> str:
+    stalls = [stall for stall in find_interruptions(series) if stall.stage is not Stage.PROJECTOR]
+    if not stalls:
+        verb = "is" if impact.is_certain else "may be"
+        return f"Channel {series.name} {verb} unavailable for {approximate_duration(impact.observed_s)}."
+    stage, longest, _ = stalls[0]
+    count = f"{len(stalls):,} times, at worst " if stalls[1:] else ""
+    when = f"{count}for {stall_range(longest)} from {time_of_day(longest.from_s, clock_s)}"
+    if stage is Stage.EVENT_PEER:
+        effect = "still puts writes into blocks, but they stay unconfirmed and reads are stale"
+        return f"Channel {series.name} {effect}: its event peer stalls {when}."
+    if str(impact.root_object) == series.ledger.outbox:
+        return f"Channel {series.name} stalls {when}: nothing commits, and new writes fail."
+    return f"Channel {series.name} stalls {when}: nothing commits."
+
+
+def _describe_lag(impact: Impact, run: Result, series: LedgerSeries) -> ChannelText:
+    lag = approximate_duration(impact.payload_as(Elapsed).took_s or 0.0)
+    statement = f"Channel {series.name} still commits writes, but reads are stale: its projector falls {lag} behind."
+    projection = find_projection(run, series.name)
+    cause = projection.cut or projection.first_cause
+    return ChannelText("reads are stale", statement, cause and f"Root cause: {cause}.")
+
+
+def _describe_saturation(impact: Impact, run: Result) -> ChannelText:
+    load = impact.payload_as(WriteLoad)
+    rate = format_rate(load.rate)
+    cause = f"The stage that limits it is {load.stage}."
+    if load.failed_per_s is not None:
+        outcome = f"{format_rate(load.failed_per_s)} fail" if load.failed_per_s else "its backlog keeps growing"
+        return ChannelText("is overloaded", f"Channel {impact.name} does not sustain {rate}: {outcome}.", cause)
+    verb = "may be" if impact.verdict is Verdict.AT_RISK else "is"
+    limit = get_channel_row(LEDGER_LIMIT, run.tables, impact.name)
+    capacity = rate_range(limit.low_per_s, limit.high_per_s)
+    statement = f"Channel {impact.name} {verb} overloaded: load {rate}, capacity {capacity}."
+    return ChannelText(f"{verb} overloaded", statement, cause)
+
+
+def describe_fit(fit: CaliperFit) -> str:
+    """Say which round was used and what it shows."""
+    bound = "at least " if fit.costs.is_lower_bound else ""
+    measured = fit.used.round
+    return f"Round {measured.name!r} shows that the peers of {fit.channel} commit {bound}{format_rate(measured.rate)}."
+
+
+def fit_conflicts(fit: CaliperFit, limit: LedgerLimitRow) -> Iterator[str]:
+    """Yield what keeps the simulated channel, with its capacity *limit*, below the measured rate."""
+    measured = format_rate(fit.used.round.rate)
+    for conflict in fit.costs.contradictions:
+        yield f"The measured {measured} contradicts {conflict.field}, which allows {format_rate(conflict.limit.rate)}."
+    if limit.low_per_s < 0.95 * fit.used.round.rate and limit.low_limit in (SUBMITTER, PROJECTOR):
+        yield f"The Model's {limit.low_limit} allows only {format_rate(limit.low_per_s)}; Caliper bypasses it."
+
+
+def list_fit_doubts(fit: CaliperFit, model: Model) -> Iterator[str]:
+    """Yield reasons to doubt the fit, the most specific first."""
+    measured, scale = fit.used.round, fit.costs.scale
+    ledger = next(ledger for ledger in model.ledgers if ledger.name == fit.channel)
+    if fit.doubt:
+        yield Sentence("This round would be skipped without ", Option("--round"), f": {fit.doubt}.")
+    if measured.config.channel not in ("", fit.channel):
+        yield f"The benchmark config names channel {measured.config.channel}."
+    if fit.used.shows == CAPACITY and measured.failed > MANY_FAILED * measured.succeeded:
+        yield "Capacity is higher if the failed transactions were in blocks too."
+    contradicted = {conflict.field for conflict in fit.costs.contradictions}
+    if scale and ledger.costs.commit_s is not None and "costs.commit" not in contradicted:
+        yield "costs.commit is set and was not scaled; remove it to fit all costs."
+    elif scale and not 1 / MAX_PLAUSIBLE_SCALE < scale[1] < MAX_PLAUSIBLE_SCALE:
+        yield "The fitted costs are far from published ones; check CPUs, keysWritten and costs.transaction."
+    if fit.report.config_problem:
+        yield f"The benchmark config could not be read ({fit.report.config_problem})."
+
+
+def list_fit_assumptions(model: Model) -> Iterator[str]:
+    """Yield what every fit assumes."""
+    yield "The benchmark matches the Model's peers, blocks and transactions."
+    if len(model.ledgers) > 1:
+        yield "Other channels ran at their mean rates during the benchmark."
+
+
+def fit_grids(fit: CaliperFit) -> list[Grid]:
+    """Tabulate the round that was used, and why each of the others was not."""
+    measured, other_limit = fit.used.round, fit.costs.limited_by
+    values = {
+        "report": fit.report.file,
+        "round": f"{measured.number} ({measured.name})",
+        "failed transactions": f"{measured.failed:,} of {measured.failed + measured.succeeded:,}",
+        "mean latency": duration(measured.mean_latency_s),
+        "shows": f"{fit.used.shows}: {fit.used.evidence}",
+        "also limited by": other_limit.stage if other_limit else "",
+        "costs.scale": str(list(fit.costs.scale)) if fit.costs.scale else "unchanged",
+    }
+    facts = tuple(row(name, value) for name, value in values.items() if value)
+    _, rounds = fit.tables
+    return [
+        Grid(name="ledger_fit", title="Calibration", columns=(Heading("Item"), Heading("Value")), rows=facts),
+        draw_table(
+            rounds,
+            "Caliper rounds",
+            "number",
+            "round",
+            ("sent_per_s", lambda round_: format_known_rate(round_.sent_per_s)),
+            ("succeeded_per_s", lambda round_: format_known_rate(round_.succeeded_per_s)),
+            "shows",
+            (
+                "reason",
+                lambda round_: Cell(f"used: {round_.reason}", "good") if round_.used else f"skipped: {round_.reason}",
+            ),
+            legend=Sentence("Select another with ", Option("--round"), "."),
+        ),
+    ]

@@ -2,10 +2,10 @@
 
 import math
 from collections import ChainMap
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 
-from gxsim.analysis.base.fix_table import FIXES, list_finding_fixes, list_fixes
+from gxsim.analysis.base.fix_table import FIXES, Fix, list_finding_fixes, list_fixes, select_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.latency.objectives import OBJECTIVES, ObjectiveResult
 from gxsim.analysis.latency.trace_comparison import MIN_SLOWDOWN, TraceComparison
@@ -13,10 +13,10 @@ from gxsim.analysis.remediation.request_remedies import REMEDIES
 from gxsim.analysis.scenario.traffic_problems import Problem, ProblemKind, format_rate, step_name
 from gxsim.analysis.targets.judge import Status
 from gxsim.commands.failures.run.report.summary import RunSummary
+from gxsim.commands.traffic.paths import fixes as subjects
 from gxsim.commands.traffic.paths.bottleneck import list_process_bound
 from gxsim.commands.traffic.paths.failure_groups import FailureGroup, group_failures
 from gxsim.commands.traffic.paths.fixes import ENTRY_POINT
-from gxsim.commands.traffic.paths.report import blocks
 from gxsim.commands.traffic.paths.report.limits import describe_limits
 from gxsim.commands.traffic.paths.report.regions import (
     REGIONS,
@@ -49,7 +49,7 @@ from gxsim.model.base.notes import ABOUT_DELAYS, ABOUT_PATHS, ABOUT_SERVICES
 from gxsim.model.base.table import Table
 from gxsim.report.capacity.extrapolation import INSIDE_RANGE
 from gxsim.report.common.advice import recovery_grids
-from gxsim.report.common.answer import Answer, Detail, Essential
+from gxsim.report.common.answer import Answer, Detail, Essential, verdict_tone
 from gxsim.report.common.assumed import mark_assumed
 from gxsim.report.common.block import Block, Foot
 from gxsim.report.common.document import tables_document
@@ -61,19 +61,33 @@ from gxsim.report.sections.connections import connections_grid
 from gxsim.report.sections.denied_calls import denied_calls_grid
 from gxsim.report.sections.request_grids import problems_grid
 from gxsim.report.sections.scalings import scalings_grid
-from gxsim.report.text.formatting import approximate_duration, duration, latency, listed
+from gxsim.report.text.formatting import approximate_duration, duration, latency, listed, plural
 from gxsim.report.text.grid import Grid, Heading, headings, row
 from gxsim.report.text.table_drawing import draw_table
 from gxsim.traffic.results.saturation import SATURATION
 from gxsim.traffic.results.tables import PATHS, QUANTILES
 from gxsim.traffic.run import ASSUMPTIONS
-from gxsim.util.sentences import Option, Sentence, as_sentence, with_remark
+from gxsim.util.sentences import Option, Sentence, as_sentence, capitalise, with_remark
 
 MIN_EXPLAINED_SHARE = 0.001  # of all requests, for their failure to be explained beside a slowdown
 QUEUEING_PROBLEMS = (ProblemKind.OVERLOAD, ProblemKind.RETRY_STORM, ProblemKind.GROWING_QUEUE)
 
 VERBS = {Status.VIOLATED: "fails", Status.UNDECIDED: "is undecided", Status.ACCEPTED: "is waived by an exception"}
 MAX_NAMED = 3
+OUTCOMES = {
+    ProblemKind.OVERLOAD: "overloaded",
+    ProblemKind.RETRY_STORM: "overloaded by retries",
+    ProblemKind.GROWING_QUEUE: "its queue grows",
+    ProblemKind.NEAR_SATURATION: "close to its capacity",
+    ProblemKind.CACHE_DEPENDENCE: "overloaded if its cache is empty",
+    ProblemKind.CONNECTION_LIMIT: "runs out of connections",
+    ProblemKind.STALE_ENDPOINTS: "stopping pods still get requests",
+    ProblemKind.UNREADY_ENDPOINTS: "unready pods get requests",
+    ProblemKind.NO_LOCAL_ENDPOINT: "nodes without a pod drop requests",
+    ProblemKind.IDLE_PODS: "some pods get no requests",
+    ProblemKind.COLD_CACHE: "restarts with an empty cache",
+    ProblemKind.RETRY_AMPLIFICATION: "retries multiply its load",
+}
 
 
 def paths_answer(result: PathsAnswer, *, with_fixes: bool = True) -> Answer:
@@ -126,7 +140,7 @@ def paths_answer(result: PathsAnswer, *, with_fixes: bool = True) -> Answer:
 def _with_input_blocks_only(answer: Answer, result: PathsAnswer, headline: str, checked: Sequence[str]) -> Answer:
     """Withdraw the findings of *answer*, because the simulation is in doubt."""
     foot = replace(answer.foot, findings=(), checked=checked)
-    needs = list(blocks.missing_input_blocks(result, list_finding_fixes(result.fixes)))
+    needs = list(missing_input_blocks(result, list_finding_fixes(result.fixes)))
     return replace(answer, headline=headline, risks=(), blocks=needs, foot=foot)
 
 
@@ -145,17 +159,17 @@ def _relate_to_traces(answer: Answer, result: PathsAnswer, comparison: TraceComp
 def _list_blocks(result: PathsAnswer, failures: Sequence[FailureGroup], risks: Sequence[Risk]) -> Iterator[Block]:
     """Yield the blocks that follow the *risks*: first what harms requests, then missing input, then warnings."""
     fixes = list_finding_fixes(result.fixes)
-    problems = [problem for problem in result.problems if blocks.needs_block(problem)]
+    problems = [problem for problem in result.problems if needs_block(problem)]
     harmful = [problem for problem in problems if problem.verdict >= Verdict.DEGRADED]
     explained = {problem.step for problem in harmful}
     if failures and (risks or result.empty_services or _are_incidental(result, failures)):
         explained |= {failures[0].step, ENTRY_POINT}
-    yield from blocks.empty_service_blocks(result, fixes)
-    yield from blocks.problem_blocks(harmful, fixes)
+    yield from empty_service_blocks(result, fixes)
+    yield from problem_blocks(harmful, fixes)
     of_risks = {fix for risk in risks for fix in risk.fixes}
-    yield from blocks.failure_blocks(result, failures, [fix for fix in fixes if fix not in of_risks], explained)
-    yield from blocks.missing_input_blocks(result, fixes)
-    yield from blocks.problem_blocks([problem for problem in problems if problem not in harmful], fixes)
+    yield from failure_blocks(result, failures, [fix for fix in fixes if fix not in of_risks], explained)
+    yield from missing_input_blocks(result, fixes)
+    yield from problem_blocks([problem for problem in problems if problem not in harmful], fixes)
     yield from local_routing_blocks(result.tables, fixes)
 
 
@@ -212,7 +226,7 @@ def _list_findings(result: PathsAnswer, failures: Sequence[FailureGroup], proble
     if not sent:
         findings.append((concerns[PathConcern.NO_REQUESTS], f"No request is sent in {horizon}."))
     findings.sort(key=lambda finding: -finding[0])
-    in_blocks = {*empty, *(problem.text for problem in problems if blocks.needs_block(problem))}
+    in_blocks = {*empty, *(problem.text for problem in problems if needs_block(problem))}
     in_blocks.add(trace_concerns.get(PathConcern.UNMEASURED_CPU, ""))
     return [text for position, (_, text) in enumerate(findings) if position == 0 or text not in in_blocks]
 
@@ -378,3 +392,85 @@ def _objectives_grid(results: Sequence[ObjectiveResult]) -> Grid:
     rows = tuple(row(result.objective.text, str(result.status), result.describe()) for result in results)
     columns = tuple(Heading(title, keep_if_constant=True) for title in ("Objective", "Status", "Value"))
     return Grid(name=OBJECTIVES.name, title="Objectives", columns=columns, rows=rows)
+
+
+def needs_block(problem: Problem) -> bool:
+    """Return False for a mere observation, which has no fix and does no harm."""
+    return bool(problem.fix) or problem.verdict >= Verdict.DEGRADED
+
+
+def empty_service_blocks(result: PathsAnswer, fixes: Sequence[Fix]) -> Iterator[Block]:
+    """Yield a block on the Services that select no pod, if there are any."""
+    if names := result.empty_services:
+        why = "The selector matches no pod, so every request to it fails."
+        selected = select_fixes(fixes, [subjects.EMPTY_SERVICES])
+        yield Block(title=capitalise(f"{listed(names, 2)}: has no pod"), why=why, fixes=selected, tone="bad")
+
+
+def problem_blocks(problems: Sequence[Problem], fixes: Sequence[Fix]) -> Iterator[Block]:
+    """Yield a block for each of *problems*."""
+    for problem in problems:
+        yield Block(
+            title=f"{step_name(problem.step)}: {OUTCOMES[problem.kind]}",
+            why=problem.text,
+            fixes=select_fixes(fixes, [subjects.identify_problem(problem)]),
+            tone=verdict_tone(problem.verdict),
+        )
+
+
+def failure_blocks(
+    result: PathsAnswer, failures: Sequence[FailureGroup], fixes: Sequence[Fix], explained: Collection[str]
+) -> Iterator[Block]:
+    """Yield a block for each step whose failed requests have a fix. Steps that share their fixes share a block.
+
+    The step with the most failures gets one in any case, unless another block has *explained* it.
+    """
+    shown: set[Fix] = set()
+    for group in failures:
+        subject = subjects.ENTRY_POINT if group.cause == "edge_down" else group.step
+        keys = [subject]
+        if group.cause == "rate_limited":  # the limit may be that of the proxy in front of the step
+            keys += (stop.name for stop in result.traffic.plan.stops if stop.edge and stop.edge.rate_limit)
+        new_fixes = [fix for fix in select_fixes(fixes, keys) if fix not in shown]
+        if new_fixes or (group is failures[0] and subject not in explained):
+            shown.update(new_fixes)
+            name = "Entry point" if subject == subjects.ENTRY_POINT else step_name(group.step) or "Users"
+            verb = plural(group.failed, "fails", "fail") if group.is_certain else "may fail"
+            yield Block(
+                title=f"{name}: {group.failed:,} {plural(group.failed, 'request', 'requests')} {verb}",
+                why=f"Main cause: {describe_cause(result, group)}.",
+                fixes=new_fixes,
+                tone="bad" if group.is_certain else "warn",
+            )
+    yield from _other_step_blocks([fix for fix in fixes if fix not in shown], result)
+
+
+def _other_step_blocks(fixes: Sequence[Fix], result: PathsAnswer) -> Iterator[Block]:
+    """Yield a block for each fix of a Service at which no request ends, such as cluster DNS."""
+    services = {service.key for service in result.case.cluster.services}
+    for fix in fixes:
+        if fix.subjects and fix.subjects[0] in services and not fix.findings:
+            why = "Requests depend on it while its pods stop or do not answer."
+            yield Block(title=f"{listed(fix.subjects, 2)}: can make requests fail", why=why, fixes=[fix])
+
+
+def missing_input_blocks(result: PathsAnswer, fixes: Sequence[Fix]) -> Iterator[Block]:
+    """Yield a block on each input that would settle what the traces leave open."""
+    traced = result.traced
+    if traced and (needs := select_fixes(fixes, [subjects.TRACES])):
+        if traced.untraced_queues:
+            why = f"Requests may wait at {traced.untraced_queues[0]} for longer than the traces show."
+        elif traced.mismatch:
+            why = describe_mismatch(traced)
+        else:
+            why = f"{traced.error_share:.0%} of the traces are errors, whose times say little about other requests."
+        yield Block(title="Traces: do not confirm the simulated latency", why=why, fixes=needs)
+    if needs := select_fixes(fixes, [subjects.UNKNOWN_WORKERS]):
+        steps = result.unproven_steps
+        why = (
+            f"It may run out of workers: the traces show only {max(steps.values())} per pod, and this load needs more."
+        )
+        yield Block(title=f"{listed(list(steps), 2)}: number of workers unknown", why=why, fixes=needs)
+    if needs := select_fixes(fixes, [subjects.UNMEASURED_CPU]):
+        why = "It may run out of CPU, because it has a CPU limit or few processes."
+        yield Block(title=f"{listed(result.unchecked_cpu_limits, 2)}: CPU usage unknown", why=why, fixes=needs)

@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from gxsim.analysis.scenario.result import Result
 from gxsim.commands.failures.run.report.node_grids import MAX_NODES, rank_nodes
-from gxsim.commands.failures.run.report.page import messages
 from gxsim.commands.failures.run.report.page.charts import (
     CONDITION_WORDS,
     CONDITIONS,
@@ -27,12 +26,16 @@ from gxsim.report.charts.shapes import Picture
 from gxsim.report.charts.svg_picture import Frame, svg_element
 from gxsim.report.charts.time_axis import TimeSpan, first_failure_s, spans
 from gxsim.report.failures.user_rows import USER_KINDS, UserRow, list_user_rows
-from gxsim.report.text.formatting import time_of_day
+from gxsim.report.text.formatting import listed, percent, time_of_day
 from gxsim.simulation.dependencies.graph import CHANNEL, service_vertex
 from gxsim.simulation.results.health import FAILING, dependent_counts
 from gxsim.simulation.results.nodes import NODES, initial_usage_coverage
 from gxsim.simulation.results.pods import PODS
-from gxsim.simulation.results.services import SERVICES
+from gxsim.simulation.results.quorum import QuorumSeries
+from gxsim.simulation.results.services import SERVICES, ServiceEndpointsRow
+from gxsim.simulation.results.workloads import NODE_LOSSES
+from gxsim.util.kernels.quorum import majority
+from gxsim.util.units import counted, plural, time_of_day
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
@@ -45,6 +48,7 @@ TIMELINE, PODS_BY_NODE, ERRORS = "timeline", "pods by node", "errors"
 WIDTH = 480  # of a panel, in pixels at the natural size of the page
 ABOVE, BELOW, SIDE, MARGIN = 24, 32, 6, 62
 Draw = Callable[..., Picture]  # result, span, what is shown
+MAX_NAMES = 2
 
 
 @dataclass(frozen=True, slots=True)
@@ -184,7 +188,7 @@ def _nodes(result: Result, extent: Extent) -> Chart:
     shown = node_pods(result.timeline, limit)
     panels = _over_time(result, node_picture, shown, 80 if len(shown) <= MAX_NODES // 2 else 56, extent)
     left_out = _left_out(limit, len(result.timeline.state.nodes), "nodes, those with the most changes")
-    title = messages.describe_nodes(result)
+    title = describe_nodes(result)
     return Chart(PODS_BY_NODE, title, caption, legend, panels, left_out=left_out, table="pods")
 
 
@@ -221,7 +225,7 @@ def _services(result: Result, extent: Extent, max_rows: int = MAX_SERVICES) -> C
     caption = "The upper bar is the actual state. The lower bar is the EndpointSlices, which route the traffic."
     panels = _over_time(result, service_picture, shown, 42, extent)
     left_out = _left_out(len(shown), len(touched), "Services that lose endpoints")
-    title = messages.describe_services(touched)
+    title = describe_services(touched)
     return Chart("services", title, caption, legend, panels, left_out=left_out, table="service_intervals")
 
 
@@ -233,7 +237,7 @@ def _users(result: Result, extent: Extent) -> Chart:
     if any(row.stalled for row in shown):
         legend.append(("writes may stall", "warn", True))
     has_ledger = any(impact.object.kind == CHANNEL for impact in result.impacts)
-    title = messages.describe_users(result, rows, has_ledger=has_ledger)
+    title = describe_users(result, rows, has_ledger=has_ledger)
     caption = "The height is the share that fails, for new connections and without retries."
     panels = _over_time(result, error_picture, shown, 42, extent)
     left_out = _left_out(len(shown), len(rows), "rows")
@@ -249,7 +253,7 @@ def _errors(result: Result, extent: Extent) -> Chart:
     if len(shown) < len(rows):
         caption += f" {_left_out(len(shown), len(rows), 'objects')}"
     panels = _over_time(result, error_picture, shown, 56, extent)
-    return Chart(ERRORS, messages.describe_errors(rows), caption, legend, panels, overview=False)
+    return Chart(ERRORS, describe_errors(rows), caption, legend, panels, overview=False)
 
 
 def _failed_pods(result: Result, extent: Extent, max_rows: int = MAX_PODS) -> Chart:
@@ -276,7 +280,7 @@ def _quorum(result: Result, extent: Extent) -> Chart:
     shown = groups if len(groups) <= limit else sorted(groups, key=lambda group: group.up.min() / group.voters)[:limit]
     panels = _over_time(result, quorum_picture, shown, 80, extent)
     left_out = _left_out(len(shown), len(groups), "groups")
-    title, caption = messages.describe_quorum(groups), "The dashed line is the quorum."
+    title, caption = describe_quorum(groups), "The dashed line is the quorum."
     return Chart("quorum", title, caption, legend, panels, left_out=left_out, table="quorum")
 
 
@@ -288,7 +292,7 @@ def _ledger(result: Result, extent: Extent) -> Chart:
     caption = "Each row has its own scale."
     panels = _over_time(result, ledger_picture, shown, 80, extent)
     left_out = _left_out(len(channels), len(result.ledgers), "channels")
-    title = messages.describe_ledgers(result)
+    title = describe_ledgers(result)
     return Chart("ledger", title, caption, legend, panels, left_out=left_out, table="ledger")
 
 
@@ -310,8 +314,78 @@ def _load(result: Result, extent: Extent) -> Chart:
     panels = (panel("CPU", "cpu"), panel("Memory", "memory"))
     left_out = _left_out(len(shown), len(result.timeline.state.nodes), "nodes")
     caption = "The solid line is 100% of allocatable."
-    title = messages.describe_node_load(result)
+    title = describe_node_load(result)
     return Chart("nodes", title, caption, tuple(legend), panels, left_out=left_out, table="nodes")
 
 
 BUILDERS = (_nodes, _services, _errors, _quorum, _ledger, _load, _failed_pods)
+
+
+def describe_users(result: Result, rows: Sequence[UserRow], *, has_ledger: bool) -> str:
+    """Say between which times the requests and writes of *rows* fail."""
+    periods_s: list[tuple[float, float]] = []
+    for row in rows:
+        periods_s += [*row.down, *row.stalled]
+        if row.errors:
+            periods_s += [(segment.from_s, segment.to_s) for segment in row.errors.segments]
+    subject = "User requests or ledger writes" if has_ledger else "User requests"
+    if not periods_s:
+        return subject
+    verb = "fail" if any(row.down or row.errors for row in rows) else "may stall"
+    first_s, last_s = min(from_s for from_s, _ in periods_s), max(to_s for _, to_s in periods_s)
+    clock_s = result.case.scenario.clock_s
+    end = "the end of the run" if last_s >= result.timeline.horizon_s else time_of_day(last_s, clock_s)
+    return f"{subject} {verb} between {time_of_day(first_s, clock_s)} and {end}"
+
+
+def describe_services(services: Sequence[ServiceEndpointsRow]) -> str:
+    """Count the *services*, which are rows of the table ``services``, that lose all or some of their endpoints."""
+    down = sum(1 for service in services if service.none_s)
+    degraded = len(services) - down
+    if not down:
+        return f"{counted(degraded, 'Service')} {plural(degraded, 'loses', 'lose')} some endpoints"
+    text = f"{counted(down, 'Service')} {plural(down, 'loses', 'lose')} all endpoints"
+    return f"{text}, and {degraded} {plural(degraded, 'loses', 'lose')} some" if degraded else text
+
+
+def describe_errors(rows: Sequence[UserRow]) -> str:
+    """Name the object of *rows* with the highest share of failed connections."""
+    peaks = {row.label: row.errors.peak for row in rows if row.errors}
+    label = max(peaks, key=peaks.__getitem__, default="")
+    return f"Up to {percent(100 * peaks.get(label, 0))} of new connections to {label} fail"
+
+
+def describe_nodes(result: Result) -> str:
+    """Say which nodes and how many pods fail."""
+    nodes = list(dict.fromkeys(failure.node for failure in NODE_LOSSES.read(result.tables)))
+    if nodes:
+        return f"{listed(nodes, MAX_NAMES)} {plural(len(nodes), 'goes', 'go')} down"
+    return "No node goes down"
+
+
+def describe_quorum(groups: Sequence[QuorumSeries]) -> str:
+    """Name the *groups* that have too few members up at some time."""
+    if names := [group.name for group in groups if group.up.min() < majority(group.voters)]:
+        return f"Too few members are up for a quorum in {listed(names, MAX_NAMES)}"
+    return "Every consensus group has a majority of its members up"
+
+
+def describe_ledgers(result: Result) -> str:
+    """Name the channel with the largest backlog."""
+    worst = max(result.ledgers, key=lambda series: series.most_outbox.max(), default=None)
+    if worst is None or worst.most_outbox.max() < 1:
+        return "No channel builds up a backlog"
+    return f"The backlog of channel {worst.name} peaks at {counted(round(worst.most_outbox.max()), 'command')}"
+
+
+def describe_node_load(result: Result) -> str:
+    """Name the node and the resource of which the highest share is requested."""
+    shares = []
+    for row in NODES.read(result.tables):
+        for resource, load in (("CPU", row.cpu), ("memory", row.memory)):
+            if load.allocatable:
+                shares.append((100 * load.requests / load.allocatable, resource, row.node))
+    if not shares:
+        return "No node has allocatable CPU or memory"
+    share, resource, node = max(shares)
+    return f"Requests reach {percent(share)} of the {resource} of {node}"
