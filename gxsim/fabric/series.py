@@ -52,8 +52,6 @@ class LedgerSeries:
         it would look healthy while that peer is hours behind.
     pauses, ordering_pauses, projector_pauses : tuple of Pause
         Intervals in which the event peer commits nothing, no block is cut, and the projector saves nothing.
-    others_ahead : int
-        Peak number of blocks by which another peer was ahead of the event peer.
     curves : dict
         Latency quantiles by (latency, probability), with NaN where there are too few samples.
     lost, resubmitted : int
@@ -82,7 +80,6 @@ class LedgerSeries:
     ordering_pauses: tuple[Pause, ...]
     projector_pauses: tuple[Pause, ...]
     arrears: tuple[PeerLag, ...]  # in the order of the ledger's peers
-    others_ahead: int
     projector_lag_s: NDArray
     peer_blocks: NDArray  # shape (peers, bins), in the order of the ledger's peers
     curves: dict[tuple[str, float], NDArray]
@@ -119,11 +116,6 @@ class LedgerSeries:
         """The p99 latency from submission to commit in each bin, or 0 if there are too few samples."""
         return np.nan_to_num(self.curves["submitted_to_committed", 0.99])
 
-    @property
-    def peer_height(self) -> NDArray:
-        """The number of blocks that each peer has committed by the end of each bin, with shape (peers, bins)."""
-        return np.cumsum(self.peer_blocks, axis=1)
-
 
 @dataclass(slots=True)
 class _QuantileSeries:
@@ -157,12 +149,9 @@ class _Backlogs:
 
     def __init__(self, channel: Channel, ends_s: NDArray):
         peers, horizon_s = list(channel.ledger.peers), float(ends_s[-1])
-        self.event_peer = peers.index(channel.ledger.event_peer)
-        self.created, self.acknowledged, self.committed, self.ordered, self.at_any_peer = (
-            TimeBuffer(horizon_s) for _ in range(5)
-        )
+        self.created, self.acknowledged, self.committed, self.ordered = (TimeBuffer(horizon_s) for _ in range(4))
         self.at_peers = [TimeBuffer(horizon_s) for _ in peers]
-        self.outbox, self.uncommitted, self.others_ahead = (Backlog(ends_s) for _ in range(3))
+        self.outbox, self.uncommitted = Backlog(ends_s), Backlog(ends_s)
         self.behind, self.arrears = [Backlog(ends_s) for _ in peers], [PeerLagTracker() for _ in peers]
         self.in_block, self.projected, self.unprojected = TimeBuffer(horizon_s), TimeBuffer(horizon_s), Backlog(ends_s)
         usual_s = normal_latency_limit_s(channel)
@@ -175,7 +164,6 @@ class _Backlogs:
         self.committed.add(times_s["committed_s"])
         self.projected.add(times_s["projected_s"])
         self.ordered.add(span.block_s)
-        self.at_any_peer.add(span.peer_s.min(axis=0))
         for upcoming, blocks_s in zip(self.at_peers, span.peer_s, strict=True):
             upcoming.add(blocks_s)
         self.advance(span.until_s)
@@ -194,7 +182,6 @@ class _Backlogs:
         for behind, arrears, blocks_s in zip(self.behind, self.arrears, peers_s, strict=True):
             behind.record(ordered_s, blocks_s)
             arrears.record(ordered_s, blocks_s)
-        self.others_ahead.record(self.at_any_peer.take(until_s), peers_s[self.event_peer])
 
 
 @dataclass(slots=True)
@@ -307,7 +294,6 @@ class _SeriesBuilder:
             ordering_pauses=backlogs.ordering_pauses.close(self.horizon_s),
             projector_pauses=backlogs.projector_pauses.close(self.horizon_s),
             arrears=tuple(arrears.worst for arrears in backlogs.arrears),
-            others_ahead=int(backlogs.others_ahead.peaks.max()),
             projector_lag_s=self.lag_s,
             peer_blocks=np.array([behind.departures for behind in backlogs.behind]),
             curves={

@@ -80,7 +80,7 @@ def test_a_backlog_drains_at_the_capacity_less_the_rate(shift_s: float) -> None:
     series = watched(ledger=ledger, peers={"near": away(back_s - 100, back_s)})
     assert drained(series) == pytest.approx(back_s + RATE * 96 / (100 - RATE), abs=5.0)
     assert measured(series, "projector_lag") == pytest.approx(100.0, abs=2.0)
-    assert [series.arrears[0].blocks, series.others_ahead] == pytest.approx([100 / 1.05] * 2, abs=5)
+    assert series.arrears[0].blocks == pytest.approx(100 / 1.05, abs=5)
 
 
 @pytest.mark.slow_variations

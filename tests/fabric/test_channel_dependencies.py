@@ -118,12 +118,12 @@ def test_a_peer_that_follows_another_never_catches_up_without_state_transfer() -
 @pytest.mark.parametrize("gossip", [True, False])
 def test_state_transfer_brings_the_missed_blocks(gossip: bool) -> None:
     series = watched(Channel(ledger=replace(FOLLOWING, gossip=gossip, state_transfer=True), peers={"peer1": AWAY}))
-    assert series.height[-1] - series.peer_height[:, -1].min() <= 11
+    assert series.height[-1] - series.peer_blocks.sum(axis=1).min() <= 11
 
 
 def test_a_peer_that_missed_a_few_blocks_gets_them_from_the_memory_of_another() -> None:
     series = watched(Channel(ledger=FOLLOWING, peers={"peer1": np.array([[-np.inf, 100.0], [104.0, np.inf]])}))
-    assert series.height[-1] - series.peer_height[:, -1].min() <= 1
+    assert series.height[-1] - series.peer_blocks.sum(axis=1).min() <= 1
 
 
 @pytest.mark.parametrize("first_s", [150.0, 185.0, 195.0])

@@ -113,7 +113,7 @@ def test_a_vanished_orderer_that_returns_closes_its_streams() -> None:
 @pytest.mark.parametrize("leader_peers", ["every", "static", "elected"])
 def test_gossip_brings_every_block_to_every_peer(leader_peers: str) -> None:
     series = watched(Channel(ledger=replace(GOSSIPING, leader_peers=leader_peers)), horizon_s=300.0)
-    assert series.peer_height[:, -1].min() >= series.height[-1] - 1
+    assert series.peer_blocks.sum(axis=1).min() >= series.height[-1] - 1
 
 
 def test_peers_without_a_static_leader_ask_another_organisation() -> None:
@@ -145,7 +145,7 @@ def test_a_peer_that_was_away_catches_up_as_fast_as_it_commits() -> None:
     assert late["level_s"] == pytest.approx(900.0 + late["behind"] / gained, abs=15.0)
     assert late["catch_up_per_s"] == pytest.approx(1 / each_s, rel=0.35)
     assert rows["peer0-org1"]["behind_from_s"] is None
-    behind = series.height - series.peer_height[list(series.ledger.peers).index("peer1-org2")]
+    behind = series.height - series.peer_blocks[list(series.ledger.peers).index("peer1-org2")].cumsum()
     assert behind.max() == late["behind"]
 
 
@@ -207,7 +207,7 @@ def test_a_leg_that_is_cut_keeps_blocks_and_proposals() -> None:
     series = watched(cut)
     assert series.outbox.max() == pytest.approx(40 * 300, rel=0.02)
     assert series.peer_blocks[3, 61:90].sum() == 0
-    assert series.peer_height[3, -1] >= series.height[-1] - 1
+    assert series.peer_blocks[3].sum() >= series.height[-1] - 1
 
 
 def test_leaders_among_peers_need_gossip() -> None:

@@ -23,8 +23,7 @@ from gxsim.analysis.scenario.impacts import with_impacts
 from gxsim.analysis.scenario.result import Result
 from gxsim.commands.failures.run.report.details import run_details
 from gxsim.commands.failures.run.report.expectations import describe_expectations
-from gxsim.commands.failures.run.report.page.details import page_details
-from gxsim.commands.failures.run.report.page.html import render
+from gxsim.commands.failures.run.report.page.html import page_details, render
 from gxsim.commands.failures.run.report.page.plots import charts, figure, svg
 from gxsim.commands.failures.run.report.page.pods_over_time import (
     ANSWERING,

@@ -2,6 +2,7 @@
 
 A pattern that matches a Service is measured from the table ``services``. This table serves all other patterns, such as
 ``users:emea``, ``app:shop``, a host or a workload. It counts what a Suite counts by default, except overloads.
+The table ``pauses`` adds the time in which a Service keeps its ready endpoints but does not answer, as in a failover.
 """
 
 import math
@@ -154,5 +155,4 @@ def pauses_table(run: ObservedRun) -> Table[ServicePauseRow]:
 
 def _covered_s(periods: list[tuple[float, float]]) -> float:
     """Return the time that *periods* cover. Overlaps count once."""
-    windows = union_windows([np.array(periods, float).reshape(-1, 2)])
-    return float((windows[:, 1] - windows[:, 0]).sum())
+    return total_s(union_windows([np.array(periods, float).reshape(-1, 2)]))

@@ -8,7 +8,7 @@ import pytest
 import gxsim
 from gxsim.analysis.scenario.traffic_problems import ProblemKind, find_problems
 from gxsim.commands.inputs.snapshot.values import pause
-from gxsim.commands.traffic.paths.report.limits import serving_caveats
+from gxsim.commands.traffic.paths.report.screen import serving_caveats
 from gxsim.commands.traffic.paths.simulate import PathsAnswer
 from gxsim.kube.decode.pods import parse_pre_stop
 from gxsim.model.k8s.pod import PreStop

@@ -12,7 +12,7 @@ from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.inputs.case import resolve_case
 from gxsim.cli import app
 from gxsim.commands.failures.lose.lose import rerun_as_scenario
-from gxsim.commands.failures.run.report.page.tiles import tiles
+from gxsim.commands.failures.run.report.page.html import tiles
 from gxsim.commands.failures.run.report.summary import RunSummary
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case

@@ -46,7 +46,6 @@ from gxsim.simulation.results.health import is_policy
 from gxsim.simulation.results.scope import resolve_scope
 from gxsim.simulation.results.services import SERVICES
 from gxsim.util.sentences import as_sentence
-from gxsim.util.units import counted
 
 MAX_HEADLINE_LENGTH = 88
 CLAUSE_NAMES_WIDTH = 36

@@ -46,7 +46,6 @@ from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.report.text.table_drawing import draw_table
 from gxsim.util.grouping import group_by
 from gxsim.util.sentences import Option, Sentence, as_sentence, gxsim_command, join_sentences
-from gxsim.util.units import approximate_duration, time_of_day
 
 TIMED_EFFECTS = (Effect.DOWN, Effect.AT_RISK, Effect.STALLS, Effect.PROJECTION_LAGS)  # reported by their duration
 MAX_PLAUSIBLE_SCALE = 5.0  # beyond this factor, the Model probably describes other peers or transactions

@@ -8,7 +8,7 @@ from dataclasses import astuple, replace
 import numpy as np
 import pytest
 
-from gxsim.commands.failures.availability.fault_tree import binary_diagrams, cut_sets
+from gxsim.commands.failures.availability.fault_tree import cut_sets, diagram
 from gxsim.commands.failures.availability.fault_tree.bounds import UnionEstimator
 from gxsim.commands.failures.availability.fault_tree.exact import ExactSolution, solve, solve_each
 from gxsim.commands.failures.availability.fault_tree.rare_events import approximate
@@ -225,7 +225,7 @@ def test_a_full_manager_gives_up_only_the_gate_that_does_not_fit(monkeypatch):
     pairs = {f"pair {first}": formula.all_of(events[first : first + 2]) for first in range(39)}
     system = replace(system, subjects={"half": formula.at_least(20, events), **pairs})
     expected = solve(system)
-    monkeypatch.setattr(binary_diagrams, "NODE_CAPACITY", 100)
+    monkeypatch.setattr(diagram, "NODE_CAPACITY", 100)
     results = solve_each(system)
     assert "half" not in results
     assert results == {name: expected[name] for name in pairs}
@@ -234,11 +234,11 @@ def test_a_full_manager_gives_up_only_the_gate_that_does_not_fit(monkeypatch):
 def test_a_manager_makes_room_by_dropping_what_is_no_longer_used(monkeypatch):
     system = replicas(12, 6)  # The result has 43 nodes, and all steps together have more than the capacity.
     expected = solve(system)
-    monkeypatch.setattr(binary_diagrams, "NODE_CAPACITY", 64)
+    monkeypatch.setattr(diagram, "NODE_CAPACITY", 64)
     assert solve(system) == expected
 
 
 def test_a_gate_with_more_bits_than_the_stack_holds_is_too_large(monkeypatch):
-    monkeypatch.setattr(binary_diagrams, "MAX_BITS", 5)
+    monkeypatch.setattr(diagram, "MAX_BITS", 5)
     assert isinstance(solve_each(replicas(5, 2))["group"], ExactSolution)
     assert "group" not in solve_each(replicas(6, 2))

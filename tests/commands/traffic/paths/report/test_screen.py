@@ -5,8 +5,8 @@ import pytest
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.commands.report.render import render
-from gxsim.commands.traffic.paths.report.limits import describe_limits
 from gxsim.commands.traffic.paths.report.request_failures import format_share
+from gxsim.commands.traffic.paths.report.screen import describe_limits
 from tests.support.answers import assert_fits_screen, assert_transcript, grid_rows, screen
 from tests.support.small_world import small_world
 

@@ -26,7 +26,7 @@ from gxsim.report.charts.shapes import Picture
 from gxsim.report.charts.svg_picture import Frame, svg_element
 from gxsim.report.charts.time_axis import TimeSpan, first_failure_s, spans
 from gxsim.report.failures.user_rows import USER_KINDS, UserRow, list_user_rows
-from gxsim.report.text.formatting import listed, percent, time_of_day
+from gxsim.report.text.formatting import counted, listed, percent, plural, time_of_day
 from gxsim.simulation.dependencies.graph import CHANNEL, service_vertex
 from gxsim.simulation.results.health import FAILING, dependent_counts
 from gxsim.simulation.results.nodes import NODES, initial_usage_coverage
@@ -35,7 +35,6 @@ from gxsim.simulation.results.quorum import QuorumSeries
 from gxsim.simulation.results.services import SERVICES, ServiceEndpointsRow
 from gxsim.simulation.results.workloads import NODE_LOSSES
 from gxsim.util.kernels.quorum import majority
-from gxsim.util.units import counted, plural, time_of_day
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure

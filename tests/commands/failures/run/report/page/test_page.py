@@ -16,10 +16,9 @@ from gxsim.analysis.scenario.result import Result
 from gxsim.commands.failures.run.report.node_grids import rank_nodes
 from gxsim.commands.failures.run.report.page import html as page_module
 from gxsim.commands.failures.run.report.page import placement_map
-from gxsim.commands.failures.run.report.page.html import render
+from gxsim.commands.failures.run.report.page.html import render, tiles
 from gxsim.commands.failures.run.report.page.plots import charts, page_charts
 from gxsim.commands.failures.run.report.page.pods_over_time import failed_replicas
-from gxsim.commands.failures.run.report.page.tiles import tiles
 from gxsim.commands.failures.run.report.summary import RunSummary
 from gxsim.report.charts.short_labels import shorten_labels
 from gxsim.report.charts.time_axis import all_marks
