@@ -35,7 +35,7 @@ def find_fixes(result: PathsAnswer) -> list[Fix]:
         fixes.append(Fix(Label.TO_DO, "Make the Service's selector match the labels of its pods.", (EMPTY_SERVICES,)))
     failures = group_failures(result)
     fixes += _allow_denied_calls(result, failures)
-    has_entry_fix = result.cluster_run is not None and result.locked_out  # among those of that run
+    has_entry_fix = result.locked_out  # among those of the cluster's run
     if failures and failures[0].cause == "edge_down" and not has_entry_fix:  # such as a failover that is only slow
         fixes.append(_check_entry_nodes(result))
     fixes += _reorder_pre_stop_hooks(result.traffic.plan)

@@ -163,7 +163,6 @@ def paths(
     advice = scenario_advice(result.case, result.health, advise=is_failing and advise)
     harmless = frozenset(_find_harmless(result))
     advice = replace(advice, left_out=harmless)
-    assert result.cluster_run is not None
     cluster_run = with_run_fixes(replace(result.cluster_run, advice=advice), advise, harmless)
     result = replace(result, cluster_run=cluster_run, harmless=harmless)
     routing = try_local_routing(result) if local_routing and advise is not False else LocalRoutingTrial()
@@ -171,7 +170,7 @@ def paths(
         result = replace(result, has_untried_routing=bool(find_local_candidates(result)))
     tables: Mapping[str, Table] = ChainMap(cluster_run.advice, result.tables, routing.tables)  # type: ignore[arg-type]  # never written to
     is_asked = parse_rates(rate).total is not None or bool(rate and not loaded.model.populations)
-    if is_asked and result.beginning:  # the rate is part of the question
+    if is_asked:  # the rate is part of the question
         assumed = replace(result.beginning.assumed, requests=None)
         result = replace(result, beginning=replace(result.beginning, assumed=assumed))
     result = replace(_add_process_gap(_add_cpu_gap(result)), tables=tables, local_overload=routing.overload)
@@ -181,8 +180,7 @@ def paths(
 
 def _list_all_fixes(result: PathsAnswer) -> list[Fix]:
     """List the fixes for the outages that make requests fail, and then those for the requests."""
-    has_failures = result.cluster_run and len(result.tables["request_failures"])
-    for_outages = list_finding_fixes(result.cluster_run.fixes) if result.cluster_run and has_failures else []
+    for_outages = list_finding_fixes(result.cluster_run.fixes) if len(result.tables["request_failures"]) else []
     return [*for_outages, *find_fixes(result), *list_gap_needs(result.beginning)]
 
 
@@ -191,8 +189,6 @@ def _add_cpu_gap(result: PathsAnswer) -> PathsAnswer:
 
     For a dependency without spans, any other change is one too.
     """
-    if result.beginning is None:
-        return result
     growth, busier, unknown = result.case.cluster.load.steps, set[ObjectRef](), set[ObjectRef]()
     for stop in result.traffic.plan.visited_stops:
         is_affected = growth.get(stop.name, 1.0) > 1 or stop.name in result.unmeasured_dependencies
@@ -211,7 +207,7 @@ def _add_cpu_gap(result: PathsAnswer) -> PathsAnswer:
 
 def _add_process_gap(result: PathsAnswer) -> PathsAnswer:
     stop = result.bottleneck_stop
-    if not (stop and result.beginning and result.rests_on_processes):
+    if not (stop and result.rests_on_processes):
         return result
     workloads = workload_refs(result.health.timeline.state, stop.endpoints.replicas.pod.tolist())
     return replace(result, beginning=result.beginning.with_notes(notes_on_processes(workloads)))

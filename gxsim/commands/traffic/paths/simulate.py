@@ -146,7 +146,7 @@ class PathsAnswer(CommandResult):
     traffic: Traffic
     health: Health = field(repr=False)
     failures: RequestFailures = field(repr=False)
-    beginning: InputSummary | None
+    beginning: InputSummary
     runs: int = 1
     scope: NamespaceScope = field(default_factory=NamespaceScope, repr=False)
     traced: TraceComparison | None = field(default=None, repr=False)
@@ -155,8 +155,8 @@ class PathsAnswer(CommandResult):
     local_overload: LocalOverload | None = field(default=None, repr=False)
     has_untried_routing: bool = field(default=False, repr=False)
     objectives: Sequence[ObjectiveResult] = field(default=(), repr=False)
-    unscoped_traffic: Traffic | None = field(default=None, repr=False)
-    cluster_run: Result | None = field(default=None, repr=False, compare=False)
+    unscoped_traffic: Traffic = field(repr=False)
+    cluster_run: Result = field(repr=False, compare=False)
     harmless: frozenset[str] = field(default=frozenset(), repr=False)
 
     @property
@@ -181,8 +181,7 @@ class PathsAnswer(CommandResult):
         """Return the table ``load_latency``. If the result lacks it, the load is swept now, which takes seconds."""
         if "load_latency" in self.tables:
             return self.tables["load_latency"]
-        traffic = self.unscoped_traffic or self.traffic
-        case, timeline = self.case, self.health.timeline
+        case, timeline, traffic = self.case, self.health.timeline, self.unscoped_traffic
         return load_latency_table(sweep_paths(timeline, case.scenario.seed, traffic, until_p99=case.document is None))
 
     @property
@@ -321,7 +320,7 @@ class PathsAnswer(CommandResult):
     @property
     def has_unmatched_names(self) -> bool:
         """True if a name in the traces matches no workload."""
-        return bool(self.beginning and self.traced and has_unmatched_names(self.beginning.notes))
+        return bool(self.traced and has_unmatched_names(self.beginning.notes))
 
     @property
     def rests_on_unmatched_names(self) -> bool:
@@ -377,7 +376,7 @@ class PathsAnswer(CommandResult):
     def assumed_bottleneck_usage(self) -> Assumption | None:
         """The assumed CPU usage from which the capacity of the bottleneck follows, if any."""
         step, stop = self.bottleneck, self.bottleneck_stop
-        if not (step and step.limit == CPU and self.beginning and stop and stop.cpu and stop.cpu.derived_s.any()):
+        if not (step and step.limit == CPU and stop and stop.cpu and stop.cpu.derived_s.any()):
             return None
         workload = pod_workload_key(self.health.timeline.state, int(stop.endpoints.replicas.pod[0]))
         return self.beginning.assumed.find_for_workload(workload)
@@ -386,7 +385,7 @@ class PathsAnswer(CommandResult):
     def assumption(self) -> Assumption | None:
         """The unmeasured input that decides the result: the usage of an overloaded step, or else the request rate."""
         usage = self.assumed_bottleneck_usage if self.tables.get("overloads") and not self.locked_out else None
-        return usage or (self.beginning.assumed.requests if self.beginning else None)
+        return usage or self.beginning.assumed.requests
 
     @property
     def locked_out(self) -> list[str]:
@@ -456,7 +455,7 @@ def _find_horizon_for_p99_s(result: PathsAnswer) -> float:
 
 
 def _with_runs(first: PathsAnswer, runs: int) -> PathsAnswer:
-    summary = first.beginning and first.beginning.with_run_count(runs, first.case.scenario.seed, "paths")
+    summary = first.beginning.with_run_count(runs, first.case.scenario.seed, "paths")
     return dataclasses.replace(first, beginning=summary, runs=runs)
 
 
@@ -486,6 +485,7 @@ def _simulate_seed(
     # Simulate only the cluster here. Requests follow below, and expectations would lack their data plane tables.
     scenario = dataclasses.replace(case.scenario, data_plane=(), expect=())
     result = simulate(dataclasses.replace(case, scenario=scenario))
+    assert result.beginning is not None
     timeline, runs = result.timeline, dict[str, Traffic]()
     health = Health(timeline, case.model)
     for name, model in models.items():
@@ -500,7 +500,7 @@ def _simulate_seed(
                 progress=_run_progress(progress, len(runs), len(models), timeline.horizon_s),
             )
     unscoped = runs[names[0]]
-    planned_services = find_planned_paths(case.model, result.beginning.services if result.beginning else {})
+    planned_services = find_planned_paths(case.model, result.beginning.services)
     planned = _planned_path_table(_select_paths(unscoped, scope), planned_services)
     left_out = [path.path for path in planned.records()]
     runs = {name: _select_paths(run, scope, left_out=left_out) for name, run in runs.items()}
@@ -512,7 +512,7 @@ def _simulate_seed(
     failures = RequestFailures(traffic)
     failed = failures.table()
     tables += [failed, remedy_table(failed, traffic.plan, health)]
-    if result.beginning and result.beginning.services_with(ServiceStatus.PLANNED):
+    if result.beginning.services_with(ServiceStatus.PLANNED):
         tables.append(planned)
     if len(runs) > 1:
         tables.append(hide_assumed_latency(delay_comparison_table(runs), traffic.plan))

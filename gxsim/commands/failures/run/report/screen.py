@@ -44,8 +44,6 @@ from gxsim.util.sentences import Option, gxsim_command, join_sentences
 from gxsim.util.units import DAY_S, human_time
 lazy from gxsim.commands.failures.run.report.details import run_details
 
-KIND = "Result"
-
 
 def run_answer(
     result: Result,
@@ -157,7 +155,7 @@ def result_document(result: Result, headline: str, facts: Sequence[str]) -> dict
     return to_json_types(
         {
             "apiVersion": API_VERSION,
-            "kind": KIND,
+            "kind": "Result",
             "schemaVersion": SCHEMA_VERSION,
             "metadata": {"name": case.scenario.name},
             "provenance": {**result.provenance, "seed": result.seed, "digests": dict(sorted(case.digests.items()))},

@@ -118,7 +118,7 @@ def _describe_load(result: PathsAnswer, curve: LoadCurve) -> str:
     bottleneck = step_name(step.step) if step else "The cluster"
     about = "about " if result.capacity_range else ""
     limit = f"{bottleneck} saturates at {about}{format_rate(curve.saturation_rate)}."
-    assumed_rate = result.beginning.assumed.requests if result.beginning else None
+    assumed_rate = result.beginning.assumed.requests
     return f"{mark_assumed(now, assumed_rate)} {mark_assumed(limit, result.assumed_bottleneck_usage)}"
 
 

@@ -94,7 +94,7 @@ def _unnamed_step(group: FailureGroup) -> str:
 def describe_cause(result: PathsAnswer, group: FailureGroup) -> str:
     """Return the cause of a failure *group* in a few words."""
     text = FAILURES[group.cause]
-    databases = result.beginning.separate_databases if result.beginning else ()
+    databases = result.beginning.separate_databases
     if group.cause == "full" and POOL_SEPARATOR in group.step:
         text = "connection pool exhausted"
     elif group.cause == "needs_unmet" and any(

@@ -13,10 +13,17 @@ from gxsim.analysis.remediation.request_remedies import REMEDIES
 from gxsim.analysis.scenario.traffic_problems import Problem, ProblemKind, format_rate, step_name
 from gxsim.analysis.targets.judge import Status
 from gxsim.commands.failures.run.report.summary import RunSummary
-from gxsim.commands.traffic.paths import fixes as subjects
 from gxsim.commands.traffic.paths.bottleneck import list_process_bound
 from gxsim.commands.traffic.paths.failure_groups import FailureGroup, group_failures
-from gxsim.commands.traffic.paths.fixes import ENTRY_POINT, find_stopping_pods
+from gxsim.commands.traffic.paths.fixes import (
+    EMPTY_SERVICES,
+    ENTRY_POINT,
+    TRACES,
+    UNKNOWN_WORKERS,
+    UNMEASURED_CPU,
+    find_stopping_pods,
+    identify_problem,
+)
 from gxsim.commands.traffic.paths.report.regions import (
     REGIONS,
     describe_local_overload,
@@ -375,10 +382,9 @@ def _details(result: PathsAnswer) -> Iterator[Grid]:
 
 def _list_outage_risks(result: PathsAnswer) -> list[Risk]:
     """Return the outages in the cluster that make requests fail, worst first and each with its fix."""
-    run = result.cluster_run
-    if run is None or not len(result.tables["request_failures"]):
+    if not len(result.tables["request_failures"]):
         return []
-    summary = RunSummary(run)
+    summary = RunSummary(result.cluster_run)
     risks = map(summary.event.describe, summary.records.list_outages(result.harmless))
     return attach_fixes(risks, list_fixes(result.fixes))
 
@@ -417,7 +423,7 @@ def empty_service_blocks(result: PathsAnswer, fixes: Sequence[Fix]) -> Iterator[
     """Yield a block on the Services that select no pod, if there are any."""
     if names := result.empty_services:
         why = "The selector matches no pod, so every request to it fails."
-        selected = select_fixes(fixes, [subjects.EMPTY_SERVICES])
+        selected = select_fixes(fixes, [EMPTY_SERVICES])
         yield Block(title=capitalise(f"{listed(names, 2)}: has no pod"), why=why, fixes=selected, tone="bad")
 
 
@@ -427,7 +433,7 @@ def problem_blocks(problems: Sequence[Problem], fixes: Sequence[Fix]) -> Iterato
         yield Block(
             title=f"{step_name(problem.step)}: {OUTCOMES[problem.kind]}",
             why=problem.text,
-            fixes=select_fixes(fixes, [subjects.identify_problem(problem)]),
+            fixes=select_fixes(fixes, [identify_problem(problem)]),
             tone=verdict_tone(problem.verdict),
         )
 
@@ -441,14 +447,14 @@ def failure_blocks(
     """
     shown: set[Fix] = set()
     for group in failures:
-        subject = subjects.ENTRY_POINT if group.cause == "edge_down" else group.step
+        subject = ENTRY_POINT if group.cause == "edge_down" else group.step
         keys = [subject]
         if group.cause == "rate_limited":  # the limit may be that of the proxy in front of the step
             keys += (stop.name for stop in result.traffic.plan.stops if stop.edge and stop.edge.rate_limit)
         new_fixes = [fix for fix in select_fixes(fixes, keys) if fix not in shown]
         if new_fixes or (group is failures[0] and subject not in explained):
             shown.update(new_fixes)
-            name = "Entry point" if subject == subjects.ENTRY_POINT else step_name(group.step) or "Users"
+            name = "Entry point" if subject == ENTRY_POINT else step_name(group.step) or "Users"
             verb = plural(group.failed, "fails", "fail") if group.is_certain else "may fail"
             yield Block(
                 title=f"{name}: {group.failed:,} {plural(group.failed, 'request', 'requests')} {verb}",
@@ -471,7 +477,7 @@ def _other_step_blocks(fixes: Sequence[Fix], result: PathsAnswer) -> Iterator[Bl
 def missing_input_blocks(result: PathsAnswer, fixes: Sequence[Fix]) -> Iterator[Block]:
     """Yield a block on each input that would settle what the traces leave open."""
     traced = result.traced
-    if traced and (needs := select_fixes(fixes, [subjects.TRACES])):
+    if traced and (needs := select_fixes(fixes, [TRACES])):
         if traced.untraced_queues:
             why = f"Requests may wait at {traced.untraced_queues[0]} for longer than the traces show."
         elif traced.mismatch:
@@ -479,13 +485,13 @@ def missing_input_blocks(result: PathsAnswer, fixes: Sequence[Fix]) -> Iterator[
         else:
             why = f"{traced.error_share:.0%} of the traces are errors, whose times say little about other requests."
         yield Block(title="Traces: do not confirm the simulated latency", why=why, fixes=needs)
-    if needs := select_fixes(fixes, [subjects.UNKNOWN_WORKERS]):
+    if needs := select_fixes(fixes, [UNKNOWN_WORKERS]):
         steps = result.unproven_steps
         why = (
             f"It may run out of workers: the traces show only {max(steps.values())} per pod, and this load needs more."
         )
         yield Block(title=f"{listed(list(steps), 2)}: number of workers unknown", why=why, fixes=needs)
-    if needs := select_fixes(fixes, [subjects.UNMEASURED_CPU]):
+    if needs := select_fixes(fixes, [UNMEASURED_CPU]):
         why = "It may run out of CPU, because it has a CPU limit or few processes."
         yield Block(title=f"{listed(result.unchecked_cpu_limits, 2)}: CPU usage unknown", why=why, fixes=needs)
 
@@ -523,7 +529,7 @@ def _list_assumptions(result: PathsAnswer, failures: Sequence[FailureGroup]) -> 
 
 def _list_omissions(result: PathsAnswer, failures: Sequence[FailureGroup]) -> Iterator[str]:
     case = result.case
-    if result.beginning and result.has_planned_requests:
+    if result.has_planned_requests:
         yield from describe_planned(result.beginning)
     yield from map(Essential if result.rests_on_unmatched_names else Sentence, describe_unmatched_names(result))
     yield from requests_outside(case)

@@ -101,7 +101,7 @@ def with_traced_load(headline: str, comparison: TraceComparison) -> str:
 
 def describe_unmatched_names(result: PathsAnswer) -> Iterator[str]:
     """Yield sentences on the names in traces that match no single object, whose capacity is therefore not simulated."""
-    if result.beginning and (result.traced or result.unusable_traces):
+    if result.traced or result.unusable_traces:
         yield from note_caveats([note for note in result.beginning.notes if note.code is NoteCode.UNMATCHED_NAMES])
 
 
