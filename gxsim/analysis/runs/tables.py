@@ -16,7 +16,7 @@ from gxsim.simulation.results.health import failing_table, health_table
 from gxsim.simulation.results.lags import lag_table, projection_table
 from gxsim.simulation.results.nodes import NodeLoad, documented_load_table, node_load, node_table
 from gxsim.simulation.results.pod_reasons import PodReasons
-from gxsim.simulation.results.pods import pod_count_table, pod_table
+from gxsim.simulation.results.pods import pod_table
 from gxsim.simulation.results.quorum import QuorumSeries, quorum_series, quorum_table
 from gxsim.simulation.results.recovery_order import returns_table
 from gxsim.simulation.results.scalings import scaling_table
