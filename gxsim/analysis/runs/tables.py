@@ -16,7 +16,7 @@ from gxsim.simulation.results.health import failing_table, health_table
 from gxsim.simulation.results.lags import lag_table, projection_table
 from gxsim.simulation.results.nodes import NodeLoad, documented_load_table, node_load, node_table
 from gxsim.simulation.results.pod_reasons import PodReasons
-from gxsim.simulation.results.pods import pod_table
+from gxsim.simulation.results.pods import find_fewest_serving_s, pod_table
 from gxsim.simulation.results.quorum import QuorumSeries, quorum_series, quorum_table
 from gxsim.simulation.results.recovery_order import returns_table
 from gxsim.simulation.results.scalings import scaling_table
@@ -173,7 +173,7 @@ def during_failure_s(node_failures: Table[NodeLossRow], timeline: Timeline) -> f
     recoveries_s = [failure.back_s for failure in node_failures.records() if failure.back_s is not None]
     if len(node_failures):
         return float(np.nextafter(min(recoveries_s, default=timeline.horizon_s), 0.0))
-    return min(pod_count_table(timeline).records(), key=lambda counts: counts.answering).time_s
+    return find_fewest_serving_s(timeline)
 
 
 def _skew_table(timeline: Timeline) -> Table[SkewRow]:

@@ -18,14 +18,14 @@ from gxsim.kube.state import (
 )
 from gxsim.kube.state.operators import find_recreated_pod
 from gxsim.kube.state.timeline import Changes, Timeline
-from gxsim.model.base.table import Row, Table, TableSchema
+from gxsim.model.base.table import SOONEST_S, Row, Table, TableSchema
 from gxsim.model.k8s.names import namespace_in
 from gxsim.simulation.reasons import Cause, Reason
 from gxsim.simulation.results.job_pods import JobPods
 from gxsim.simulation.results.jobs import job_ends
 from gxsim.simulation.results.pod_reasons import PodReasons, owner_blocker, volume_blocker
 from gxsim.simulation.results.scalings import hpa_scaled_pods, resized_pods
-from gxsim.util.kernels.intervals import combine, steps
+from gxsim.util.kernels.intervals import at, combine, count, steps
 
 FOLLOWS_WITHIN_S = 600.0  # after a pod's deletion; the default progressDeadlineSeconds of a Deployment
 REPLACED_WITHIN_S = 1.0  # after a pod's deletion, if its controller still wants it
@@ -353,3 +353,13 @@ def _readiness(timeline: Timeline, row: int) -> Iterator[tuple[float, bool]]:
     for time_s in sorted(serving | ready):
         is_serving, is_ready = serving.get(time_s, is_serving), ready.get(time_s, is_ready)
         yield time_s, bool(is_serving and is_ready)
+
+
+def find_fewest_serving_s(timeline: Timeline) -> float:
+    """Return the first time at which the fewest pods serve."""
+    change = timeline.changes("pod_serving")
+    times_s, rows, values = combine([(change.times_s, change.rows, change.values)], [0])
+    moments_s, _, step = steps(times_s, rows, values[:, 0] > 0)
+    grid_s = np.unique(np.append(0.0, change.times_s))
+    fewest_s = float(grid_s[at(*count(moments_s, step), grid_s).argmin()])
+    return 0.0 if fewest_s == SOONEST_S else fewest_s
