@@ -22,7 +22,13 @@ from gxsim.commands.capacity.size.resilience_table import (
     total_monthly_cost,
 )
 from gxsim.commands.capacity.size.shape_plans import MAX_SHAPES, build_shape_plans
-from gxsim.commands.capacity.size.size import MAX_WITHHELD, _has_spare_worker, _list_options, _right_size
+from gxsim.commands.capacity.size.size import (
+    MAX_WITHHELD,
+    _add_cost_change,
+    _has_spare_worker,
+    _list_options,
+    _right_size,
+)
 from gxsim.model.base.object_ref import ObjectRef
 from tests.support import builders as b
 from tests.support.cases.sizings import (
@@ -181,13 +187,14 @@ def test_sound_plans_come_first_and_then_the_cheapest():
     plans = {
         "harmful": adding(mix(1, cost=1.0)) | harm_to("web"),
         "small": not_fitting(),
-        "unpriced": adding(mix(1)),
+        "many": adding(mix(2)),
+        "few": adding(mix(1)),
         "dear": adding(mix(1, cost=9.0)),
         "cheap": adding(mix(2, cost=5.0)),
     }
     table = build_shape_plans([f"name={name}" for name in plans], lambda alone: build_sizing(plans[alone[0][5:]]))
-    assert table.columns["shape"] == ["cheap", "dear", "unpriced", "harmful", "small"]
-    assert table.columns["nodes"] == [2, 1, 1, 1, None]
+    assert table.columns["shape"] == ["cheap", "dear", "few", "many", "harmful", "small"]
+    assert table.columns["nodes"] == [2, 1, 1, 2, 1, None]
 
 
 @pytest.mark.parametrize(
@@ -219,3 +226,24 @@ def test_each_part_of_the_result_is_computed_only_for_its_question(arguments, fa
 def test_without_nodes_the_requests_are_summed_apart_from_those_per_node(objects, cpu_milli):
     result = gxsim.size([b.deployment("shop/web", 2, cpu="500m"), *objects])
     assert (result.plans_nodes, result.demand.requests["cpu"]) == (False, cpu_milli)
+
+
+@pytest.mark.parametrize(
+    ("original", "fields", "counts"),
+    [
+        ("abc", removing(), None),
+        ("ab", adding(mix(1)) | {"present": 2}, None),
+        ("abcd", removing("d"), [4, 1, 3]),
+        ("abcd", not_fitting(), None),
+        (
+            "abc",
+            adding(mix(1)) | {"present": 2},
+            [3, 1, 1, 3],
+        ),  # The new node has the name of the one that it replaces.
+    ],
+)
+def test_costs_are_compared_only_if_a_node_goes(original, fields, counts):
+    nodes = gxsim.load([b.node(name) for name in original]).cluster.nodes
+    changed = SimpleNamespace(case=place_cluster().case, removed_nodes=())
+    cost = _add_cost_change(build_sizing(fields), nodes, changed).cost
+    assert (cost and [row.nodes for row in cost.records() if row.nodes]) == counts
