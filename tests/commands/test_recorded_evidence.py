@@ -158,4 +158,4 @@ def test_data_in_a_host_path_pv_is_not_told_to_use_a_pvc():
         pod_spec={"volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "db"}}]},
     )
     result = gxsim.survive([*NODES, *storage, database, k8s.service("shop/db")], sizes=1, zones=False, score=False)
-    assert result.cause_groups[0].mitigation is Remedy.REPLACE_HOST_PATH
+    assert result.tables["cause_groups"].columns["mitigation"][0] == Remedy.REPLACE_HOST_PATH.label

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.judge import Judge
-from gxsim.commands.failures.survive.targets import with_assessment
+from gxsim.commands.failures.survive.assess import with_assessment
 from tests.support import builders as b
 
 ZONE = "topology.kubernetes.io/zone"

@@ -18,7 +18,6 @@ from gxsim.analysis.drain.evictions import (
 from gxsim.analysis.fit.checker import FitChecker
 from gxsim.analysis.fit.displaced_pods import NodeDisruption, belongs_to_node, rescheduling_blocker
 from gxsim.analysis.outage.effects import Effect
-from gxsim.analysis.outage.failed_jobs import is_recreated_with_node
 from gxsim.analysis.outage.lost_files import LostFiles, find_lost_files
 from gxsim.analysis.outage.observed_run import ObservedRun
 from gxsim.analysis.outage.out_of_memory import find_memory_kills
@@ -47,6 +46,7 @@ from gxsim.kube.kubelet.node_local_data import (
 from gxsim.kube.scheduler import SchedulerProfile
 from gxsim.kube.scheduler.plugins.node_unschedulable import CORDON
 from gxsim.kube.state import ClusterState, pod_top_owners, pod_workload_key, pod_workload_kind
+from gxsim.kube.state.operators import returns_with_node
 from gxsim.kube.state.ownership import describe_unsimulated_owner, pod_workload
 from gxsim.kube.state.selection import service_pod_mask
 from gxsim.loader.case import Case
@@ -367,7 +367,7 @@ def find_pod_obstacles(
     """
     if belongs_to_node(state, pod):  # daemonSetFilter, mirrorPodFilter in pkg/drain/filters.go
         return
-    if pod_workload_kind(state, pod) == "Pod" and is_recreated_with_node(state, pod):
+    if pod_workload_kind(state, pod) == "Pod" and returns_with_node(state.template_of(pod)):
         return
     if obstacle := _find_move_obstacle(state, pod, drained_nodes, error):
         yield obstacle

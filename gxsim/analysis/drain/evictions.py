@@ -7,10 +7,10 @@ import numpy as np
 from msgspec import structs
 
 from gxsim.analysis.drain.ranges import as_range
-from gxsim.analysis.outage.failed_jobs import is_recreated_with_node
 from gxsim.analysis.placement.new_node import is_fargate_pod
 from gxsim.analysis.runs.runner import CompletedRun
 from gxsim.kube.state import NO_OWNER, PENDING, PHASE_RUNNING, ClusterState
+from gxsim.kube.state.operators import returns_with_node
 from gxsim.kube.state.selection import service_pod_mask
 from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.simulation.reasons import Cause
@@ -77,7 +77,7 @@ def build_eviction_table(
             if cause == "nothing fits" and is_fargate_pod(state, pod):
                 fate = cause = NEW_NODE
         if outcome is not None and outcome.serving_s is None and outcome.outcome != "no longer wanted":
-            if key in recovered or cause == NEW_NODE or is_recreated_with_node(state, pod):
+            if key in recovered or cause == NEW_NODE or returns_with_node(state.template_of(pod)):
                 until = UNCORDON
             elif cause in PERMANENT_CAUSES:
                 until = NEVER

@@ -7,8 +7,7 @@ decides who notices, and ``comparison`` what a change makes worse.
 This package decides:
 
 - Which files does a replaced pod lose? ``find_lost_files`` in ``lost_files``.
-- How long does an outage last that is not simulated? ``DowntimeEstimator`` in ``downtime_estimates``, from the classes
-  of ``pod_classes``.
+- How long does an outage last that is not simulated? ``DowntimeEstimator`` in ``downtime_estimates``.
 - Does the outcome depend on the order of pods? ``try_orders`` in ``races``.
 - What does a change make worse? ``compare_sweeps`` in ``comparison``.
 - Which errors of new connections are impacts, and which are harm? ``RunErrors`` in ``connection_errors``.

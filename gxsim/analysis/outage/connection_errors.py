@@ -114,7 +114,7 @@ class RunErrors:
             everything[ObjectRef(ENTRY, "", users.name)] = errors.of_users(users).series
         for host in self._classifier.hosts_behind(errors.services) if errors.services else ():
             routes = self._classifier.routes_by_host[host]
-            by_route = (errors.of_services(*_list_services(route)).series for route in routes)
+            by_route = (errors.of_services(*route.services).series for route in routes)
             everything[host] = max(by_route, key=_weigh)
         for service in errors.services:
             everything[ObjectRef(*service)] = errors.of_services(service).series
@@ -164,7 +164,7 @@ class RunErrors:
         """Yield the errors of *host* by the name under which its outage would be reported."""
         worst: dict[tuple[ObjectRef, bool], Impact] = {}
         for route in routes:
-            services = _list_services(route)
+            services = route.services
             for impact in self._examine(host, services, partial(self._errors.of_services, *services)):
                 sources = impact.payload_as(FailedConnections).sources
                 is_of_proxy = route.proxy is not None and sources == (ObjectRef(*route.proxy),)
@@ -330,10 +330,6 @@ def _rank(impact: Impact) -> tuple[float, float]:
 
 def _weigh(series: ErrorSeries) -> float:
     return round(series.failed_s, 6)
-
-
-def _list_services(route: Route) -> list[Vertex]:
-    return [service for service in (route.proxy, route.backend) if service]
 
 
 def _find_pauses(impacts: Iterable[Impact]) -> dict[Vertex, Windows]:

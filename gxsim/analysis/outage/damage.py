@@ -9,7 +9,7 @@ from typing import Any
 
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.effects import Effect, MissingPods
-from gxsim.analysis.outage.impact import Impact, is_election, is_route, worst_verdict
+from gxsim.analysis.outage.impact import Impact, is_route, worst_verdict
 from gxsim.analysis.runs.failures import Failure
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.cluster import SCALABLE_KINDS
@@ -143,10 +143,6 @@ class Damage:
         """The names of the Services that are at risk."""
         at_risk = (impact for impact in self.impacts if impact.effect is Effect.AT_RISK)
         return tuple(impact.name for impact in at_risk if impact.object.kind == SERVICE)
-
-    def takes_down(self, kind: str) -> bool:
-        """Return True if an object of a *kind* goes down. A leader election does not count."""
-        return any(impact.object.kind == kind and not is_election(impact) for impact in self.felt)
 
     def added_impacts(self, singles: Mapping[str, Damage]) -> tuple[Impact, ...]:
         """Return what this failure takes down, overloads or puts at risk, and that of just one of its nodes does not.

@@ -6,7 +6,6 @@ The simulation follows pods, and so misses a broken route and denied traffic. ``
 import math
 from collections.abc import Iterator
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.find_impacts import find_impacts
@@ -20,9 +19,7 @@ from gxsim.model.k8s.route import RouteBackend
 from gxsim.simulation.dependencies.graph import SERVICE, Graph, Vertex, service_vertex
 from gxsim.simulation.dependencies.propagation import FAILS, propagate_failure
 from gxsim.simulation.reasons import Reason, ReasonCode
-
-if TYPE_CHECKING:
-    from gxsim.analysis.outage.cluster_network import DeniedTraffic
+lazy from gxsim.analysis.outage.cluster_network import ClusterNetwork, DeniedTraffic
 
 FAULT_REASONS = {
     BackendFault.NO_PORT: ReasonCode.BACKEND_LACKS_PORT,
@@ -35,8 +32,6 @@ def find_dead_ends(classifier: ImpactClassifier, namespace: str = "") -> tuple[I
     """Return a permanent outage for each object that a broken route or a NetworkPolicy certainly takes down."""
     impacts = list(_broken_route_impacts(classifier, is_certain=True))
     if classifier.state.cluster.network_policies:
-        from gxsim.analysis.outage.cluster_network import ClusterNetwork  # optional subsystem
-
         for denied in ClusterNetwork(classifier.case, classifier.state).find_denied_traffic():
             if denied.is_outage:
                 impacts += _denied_traffic_impacts(classifier, denied)

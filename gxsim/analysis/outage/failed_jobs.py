@@ -14,7 +14,7 @@ from gxsim.analysis.outage.observed_run import ObservedRun
 from gxsim.analysis.outage.simulated_failure import SimulatedFailure
 from gxsim.analysis.runs.failures import MAX_WARM_UP_S
 from gxsim.analysis.runs.runner import simulate_failures
-from gxsim.kube.state import NO_OWNER, PENDING, PHASE_FAILED, PHASE_RUNNING, ClusterState, Event
+from gxsim.kube.state import NO_OWNER, PENDING, PHASE_FAILED, PHASE_RUNNING, Event
 from gxsim.kube.state.operators import returns_with_node
 from gxsim.kube.state.ownership import describe_unsimulated_owner, unsimulated_owner
 from gxsim.kube.state.selection import one_off_pods
@@ -185,7 +185,7 @@ def failed_pods_table(timeline: Timeline, lost_s: float, namespace: str = "") ->
     failed = [
         pod
         for pod in np.flatnonzero(one_off_pods(state) & was_running & has_ended).tolist()
-        if not is_recreated_with_node(state, pod)
+        if not returns_with_node(state.template_of(pod))
     ]
     rows = []
     for pod in sorted(failed, key=state.pod_key):
@@ -198,8 +198,3 @@ def failed_pods_table(timeline: Timeline, lost_s: float, namespace: str = "") ->
                 )
             )
     return FAILED_PODS.build(rows)
-
-
-def is_recreated_with_node(state: ClusterState, pod: int) -> bool:
-    """Return True if the pod's controller recreates it when its node recovers."""
-    return returns_with_node(state.template_of(pod))

@@ -13,16 +13,17 @@ from itertools import combinations, product
 from typing import NamedTuple
 
 import numpy as np
+from numpy.typing import NDArray
 
 from gxsim.analysis.fit.checker import FitChecker
 from gxsim.analysis.fit.displaced_pods import NodeDisruption, is_reschedulable, pods_on_nodes
-from gxsim.analysis.outage.job_preemption import JobPreemptionScreen
 from gxsim.analysis.outage.overload_screen import OverloadScreen
 from gxsim.analysis.runs.failures import Failure, FailureKind
 from gxsim.analysis.runs.parallel import Nodes
 from gxsim.analysis.runs.runner import has_slow_links
 from gxsim.kube.datastores.catalog import has_store_files
 from gxsim.kube.kubelet.node_local_data import data_directories, empty_dirs, host_paths
+from gxsim.kube.scheduler import Framework, SchedulerProfile
 from gxsim.kube.state import MEMORY, NO_OWNER, PENDING, ClusterState
 from gxsim.kube.state.operators import managed_groups
 from gxsim.kube.state.roles import current_leader
@@ -140,7 +141,9 @@ class FailureScreen:
 
     def may_hide_outages(self, nodes: Nodes) -> bool:
         """Return True if the failure may cause outages in ways that the graph does not model."""
-        return self.has_unequal_replicas(nodes) or self._capacity.may_evict_others(nodes)
+        if self.has_unequal_replicas(nodes):
+            return True
+        return self.may_starve_jobs(nodes) or self.may_preempt(nodes) or self._capacity.may_exhaust_memory(nodes)
 
     def has_unequal_replicas(self, nodes: Nodes) -> bool:
         """Return True if it matters which replicas fail, and not just how many: they lead, lag or are cut off."""
@@ -170,7 +173,7 @@ class FailureScreen:
 
     def may_preempt(self, nodes: Nodes) -> bool:
         """Return True if replacement pods may preempt others, in some scheduling order."""
-        return self._capacity.may_preempt(nodes)
+        return any(self._capacity.displaced(node).can_preempt for node in nodes) and not self.all_pods_fit(nodes)
 
     def may_lose_data(self, nodes: Nodes) -> bool:
         """Return True if a pod on *nodes* keeps data outside a PersistentVolume."""
@@ -198,7 +201,7 @@ class FailureScreen:
 
     def may_leave_pods_pending(self, nodes: Nodes) -> bool:
         """Return True if a failure that looks harmless may leave a pod without a node."""
-        return not (self.impact(nodes).down or self._capacity.checker.passes_screen(nodes))
+        return not (self.impact(nodes).down or self.all_pods_fit(nodes))
 
     def find_stuck(self, nodes: Nodes) -> set[Vertex]:
         """Return the objects that go down and have no pod that is rescheduled. They probably stay down."""
@@ -241,12 +244,12 @@ class FailureScreen:
         blockers = impact.broken & self._start_dependencies
         if any(single.down and blockers - single.broken for single in single_impacts):
             return FailureRisk.LONGER_OUTAGE
-        all_pods_fit = self._capacity.checker.passes_screen(failure.nodes)
+        all_pods_fit = self.all_pods_fit(failure.nodes)
         if impact.down and not all_pods_fit:
             return FailureRisk.LONGER_OUTAGE
         if self.may_overload(failure.nodes):
             return FailureRisk.OVERLOAD
-        has_side_effects = any(node in self._nodes_with_data or node in self._nodes_with_work for node in failure.nodes)
+        has_side_effects = self.may_lose_data(failure.nodes) or self.has_work(failure.nodes)
         return FailureRisk.NONE if all_pods_fit and not has_side_effects else FailureRisk.PENDING_PODS
 
     def candidate_pairs(self) -> set[Nodes]:
@@ -451,20 +454,13 @@ class _CapacityBounds:
         self._unused = np.array(capacity) - used - reserved
         self._schedulable = state.allocatable[:, MEMORY] - state.requested[:, MEMORY]
 
-    def may_preempt(self, nodes: Nodes) -> bool:
-        return any(self._displaced(node).can_preempt for node in nodes) and not self.checker.passes_screen(nodes)
-
-    def may_evict_others(self, nodes: Nodes) -> bool:
-        """Return True if replacement pods or later Jobs may preempt other pods, or memory may run out on a node."""
-        return self.jobs.may_preempt(nodes) or self.may_preempt(nodes) or self.may_exhaust_memory(nodes)
-
     def may_exhaust_memory(self, nodes: Nodes) -> bool:
-        loads = [self._displaced(node) for node in nodes]
+        loads = [self.displaced(node) for node in nodes]
         admitted = self._schedulable + sum(load.unrequested_bytes for load in loads)
         arriving = np.minimum(admitted, sum(load.used_bytes for load in loads))
         return bool((arriving > self._unused).any())
 
-    def _displaced(self, node: int) -> _Displaced:
+    def displaced(self, node: int) -> _Displaced:
         """Summarise the priority and memory of the pods that a failure of *node* displaces."""
         if node not in self._by_node:
             pods = [pod for pod in pods_on_nodes(self._state, (node,)) if is_reschedulable(self._state, pod, (node,))]
@@ -474,3 +470,72 @@ class _CapacityBounds:
                 unrequested_bytes=int(self._unrequested[pods].sum()),
             )
         return self._by_node[node]
+
+
+class _JobPods(NamedTuple):
+    """The *parallelism* pods of one Job, their *requests*, and how many of them fit on each of the *eligible* nodes."""
+
+    parallelism: int
+    requests: NDArray[np.int64]
+    eligible: NDArray[np.bool_]
+    slots: NDArray[np.int64]
+
+
+class JobPreemptionScreen:
+    """Cheap test that each CronJob's next Job, on its own, needs no preemption. Valid until the state changes."""
+
+    def __init__(self, state: ClusterState, profile: SchedulerProfile):
+        self._state, self._framework = state, Framework(state, profile)
+        self._jobs = self._list_preempting_jobs()
+        self._spare_slots = np.array([job.slots.sum() - job.parallelism for job in self._jobs], np.int64)
+        self._lost_by_node: dict[int, NDArray[np.int64]] = {}
+        self._taken_by_template: dict[int, NDArray[np.int64]] = {}
+
+    def may_preempt(self, nodes: Nodes) -> bool:
+        """Return True if a Job may find no free capacity after *nodes* fail and their pods are rescheduled."""
+        return bool(self._jobs) and bool((sum(map(self._count_lost_slots, nodes)) > self._spare_slots).any())
+
+    def _list_preempting_jobs(self) -> list[_JobPods]:
+        """List the distinct Jobs that outrank a pod on a node that could hold them."""
+        state = self._state
+        bound = state.bound_pods()
+        priorities = np.array([template.priority for template in state.templates], np.int64)
+        lowest = np.full(len(state.nodes), np.inf)
+        np.minimum.at(lowest, state.pod_node[bound], priorities[state.pod_template[bound]])
+        free, jobs = (state.allocatable - state.requested).clip(min=0), {}
+        for owner in state.owners:
+            template, cron = owner.template, owner.workload.cron
+            if owner.kind != "CronJob" or (cron and cron.suspend) or template.preemption_policy == "Never":
+                continue
+            if not (lowest < template.priority).any():
+                continue
+            requests = state.request_vector(template)
+            eligible = self._framework.eligible(template) & (state.allocatable >= requests).all(axis=1)
+            key = owner.workload.parallelism, requests.tobytes(), eligible.tobytes()
+            if key not in jobs and (lowest[eligible] < template.priority).any():
+                slots = (free[:, requests > 0] // requests[requests > 0]).min(axis=1) * eligible
+                jobs[key] = _JobPods(owner.workload.parallelism, requests, eligible, slots)
+        return list(jobs.values())
+
+    def _count_lost_slots(self, node: int) -> NDArray[np.int64]:
+        """Return for each Job the most slots that go with *node* or to its displaced pods."""
+        if node not in self._lost_by_node:
+            state, lost = self._state, np.array([job.slots[node] for job in self._jobs], np.int64)
+            for pod in pods_on_nodes(state, (node,)):
+                if is_reschedulable(state, pod, (node,)):
+                    lost += self._count_taken_slots(int(state.pod_template[pod]))
+            self._lost_by_node[node] = lost
+        return self._lost_by_node[node]
+
+    def _count_taken_slots(self, template: int) -> NDArray[np.int64]:
+        """Return for each Job the most slots that one pod of *template* can take."""
+        if template not in self._taken_by_template:
+            requests = self._state.template_requests[template]
+            eligible = self._framework.eligible(self._state.templates[template])
+            taken = np.zeros(len(self._jobs), np.int64)
+            for index, job in enumerate(self._jobs):
+                if job.slots[eligible].any():
+                    is_requested = job.requests > 0
+                    taken[index] = np.ceil(requests[is_requested] / job.requests[is_requested]).max()
+            self._taken_by_template[template] = taken
+        return self._taken_by_template[template]

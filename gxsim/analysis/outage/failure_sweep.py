@@ -15,7 +15,6 @@ import numpy as np
 
 from gxsim.analysis.fit.sampling import choose_node_sets
 from gxsim.analysis.inputs.missing_kinds import has_preempted
-from gxsim.analysis.outage import simulated_failure
 from gxsim.analysis.outage.channel_stalls import predict_channel_stalls
 from gxsim.analysis.outage.competition import Competition
 from gxsim.analysis.outage.connection_errors import NO_TARGETS, ErrorTolerance, RunErrors, may_hide_errors
@@ -27,7 +26,12 @@ from gxsim.analysis.outage.immediate_failure import record_immediate_failure
 from gxsim.analysis.outage.impact import Impact, sort_impacts
 from gxsim.analysis.outage.impact_classes import ImpactClassifier, get_classifier
 from gxsim.analysis.outage.observed_run import ObservedRun
-from gxsim.analysis.outage.simulated_failure import SimulatedFailure
+from gxsim.analysis.outage.simulated_failure import (
+    SimulatedFailure,
+    build_target_faults,
+    failure_horizon_s,
+    reclaim_fault,
+)
 from gxsim.analysis.placement.restarts import RestartChecks, check_restarts
 from gxsim.analysis.runs.failures import BEGIN_S, Failure, FailureKind, fail_nodes
 from gxsim.analysis.runs.parallel import map_runs
@@ -395,7 +399,7 @@ class FailureSweep:
 
     def inspect_targets(self, targets: tuple[ObjectTarget, ...]) -> SimulatedFailure:
         """Like ``inspect``, for any nodes, zones and workloads that fail together."""
-        faults = simulated_failure.build_target_faults(self.start.state, targets, self.begin_s, self.duration_s)
+        faults = build_target_faults(self.start.state, targets, self.begin_s, self.duration_s)
         return self._observe(targets, self._complete(faults, self._end_s(self.begin_s), self._routine_jobs_s))
 
     def in_order(self, pod_order: int) -> FailureSweep:
@@ -478,11 +482,7 @@ class FailureSweep:
 
     def _end_s(self, begin_s: float) -> float:
         """Return the horizon of a run whose failure begins at *begin_s*."""
-        return (
-            simulated_failure.failure_horizon_s(begin_s, self.duration_s)
-            if self._horizon_s is None
-            else self._horizon_s
-        )
+        return failure_horizon_s(begin_s, self.duration_s) if self._horizon_s is None else self._horizon_s
 
 
 def build_faults(state: ClusterState, failure: Failure, at_s: float, duration_s: float | None) -> tuple[Fault, ...]:
@@ -493,8 +493,8 @@ def build_faults(state: ClusterState, failure: Failure, at_s: float, duration_s:
     if failure.kind == FailureKind.COMPONENT:
         return (fault(kind="ComponentChaos", action="component-stop", parameters={"component": failure.name}),)
     if failure.kind == FailureKind.SPOT:
-        return (simulated_failure.reclaim_fault(state, failure.nodes, at_s),)
-    faults = simulated_failure.build_target_faults(state, [_as_target(failure)], at_s, duration_s)
+        return (reclaim_fault(state, failure.nodes, at_s),)
+    faults = build_target_faults(state, [_as_target(failure)], at_s, duration_s)
     if failure.kind == FailureKind.CRASH_LOOP:
         return (fault(kind="PodChaos", action="crash-loop", selector=faults[0].selector),)
     return faults

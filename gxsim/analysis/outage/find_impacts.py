@@ -417,12 +417,7 @@ def _extend_by_overload(impact: Impact, overloads: Mapping[Vertex, Impact], clas
     """Add to the ``extensions`` of an outage the longest of the *overloads* of the workloads that serve its object."""
     if not impact.is_down or impact.outage is None:
         return impact
-    services = [impact.vertex]
-    if is_route(impact):
-        host, _, path = impact.object.name.partition("/")
-        routes = classifier.routes_by_host[replace(impact.object, name=host)]
-        routes = [route for route in routes if not path or route.path == f"/{path}"]
-        services = [service for route in routes for service in (route.proxy, route.backend) if service]
+    services = classifier.list_needed(impact)
     workloads = (workload for service in services for workload in classifier.graph.backends.get(service, [service]))
     causes = [overloads[workload] for workload in workloads if workload in overloads]
     if not causes:
@@ -444,7 +439,7 @@ def _overloaded_hosts(impacts: Sequence[Impact], classifier: ImpactClassifier) -
     down, backends = {impact.object for impact in impacts if impact.is_down}, classifier.graph.backends
     hosts = []
     for host, routes in classifier.routes_by_host.items() if overloads else ():
-        services = (service for route in routes for service in (route.proxy, route.backend) if service)
+        services = (service for route in routes for service in route.services)
         causes = [overloads[key] for service in services for key in backends.get(service, ()) if key in overloads]
         if causes and host not in down:
             main = max(causes, key=lambda cause: (cause.verdict, cause.downtime_s))
@@ -456,7 +451,7 @@ def _overloaded_hosts(impacts: Sequence[Impact], classifier: ImpactClassifier) -
 
 
 def _is_always_down(route: Route, down: Mapping[Vertex, Impact]) -> bool:
-    causes = (down[vertex] for vertex in (route.proxy, route.backend) if vertex and vertex in down)
+    causes = (down[vertex] for vertex in route.services if vertex in down)
     return any(cause.is_preexisting and cause.is_permanent for cause in causes)
 
 

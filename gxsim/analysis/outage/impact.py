@@ -12,6 +12,7 @@ from gxsim.analysis.outage.effects import Effect, Meaning, MissingPods, Pauses, 
 from gxsim.analysis.outage.races import OrderShare
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Row, Table, TableSchema, TypedCell
+from gxsim.model.k8s.names import split_key
 from gxsim.simulation.dependencies.graph import CHANNEL, CONTROL_PLANE, DNS, ENTRY, GROUP, PATH, SERVICE, Vertex
 from gxsim.simulation.dependencies.outages import Outage
 from gxsim.simulation.dependencies.root_cause import CausalStep
@@ -300,8 +301,7 @@ def _without_startup_wait(reason: Reason | str) -> Reason | str:
 
 def object_ref(key: str, kind: str = WORKLOAD) -> ObjectRef:
     """Return the reference to the object of a *kind* that result tables call *key*, such as ``shop/cart``."""
-    namespace, _, name = key.partition("/") if "/" in key else ("", "", key)
-    return ObjectRef(kind, namespace, name)
+    return ObjectRef(kind, *split_key(key))
 
 
 def worst_verdict(impacts: Iterable[Impact]) -> Verdict:

@@ -43,6 +43,11 @@ class Route(NamedTuple):
     proxy: Vertex | None
     impact_class: ImpactClass
 
+    @property
+    def services(self) -> list[Vertex]:
+        """The proxy, if it is known, and the backend."""
+        return [service for service in (self.proxy, self.backend) if service]
+
 
 class ImpactClassifier:
     """The entry points of *state*, and the impact class of each of its objects. Build it once for many failures."""
@@ -137,6 +142,15 @@ class ImpactClassifier:
         hosts = {position: host for vertex in down for position, host in self._hosts_by_service.get(vertex, ())}
         return [hosts[position] for position in sorted(hosts)]
 
+    def list_needed(self, impact: Impact) -> list[Vertex]:
+        """List what the object of *impact* is down with: itself, or the proxies and backends of a host."""
+        if not is_route(impact):
+            return [impact.vertex]
+        host, _, path = impact.object.name.partition("/")
+        routes = self.routes_by_host.get(replace(impact.object, name=host), ())
+        routes = [route for route in routes if not path or route.path == f"/{path}"]
+        return [service for route in routes for service in route.services]
+
     def proxies_of(self, namespace: str) -> set[str]:
         """Return the keys of the Services through which users reach the hosts of *namespace*."""
         hosts = self.routes_by_host.items()
@@ -152,14 +166,14 @@ class ImpactClassifier:
     @cached_property
     def routed_services(self) -> frozenset[Vertex]:
         """The proxies and backends of all hosts."""
-        return frozenset(filter(None, self._hosts_by_service))
+        return frozenset(self._hosts_by_service)
 
     @cached_property
-    def _hosts_by_service(self) -> dict[Vertex | None, list[tuple[int, ObjectRef]]]:
+    def _hosts_by_service(self) -> dict[Vertex, list[tuple[int, ObjectRef]]]:
         """The hosts whose proxy or backend each Service is, with their positions in ``routes_by_host``."""
-        hosts: dict[Vertex | None, list[tuple[int, ObjectRef]]] = {}
+        hosts: dict[Vertex, list[tuple[int, ObjectRef]]] = {}
         for position, (host, routes) in enumerate(self.routes_by_host.items()):
-            for vertex in {vertex for route in routes for vertex in (route.proxy, route.backend)}:
+            for vertex in {vertex for route in routes for vertex in route.services}:
                 hosts.setdefault(vertex, []).append((position, host))
         return hosts
 
@@ -208,7 +222,7 @@ class ImpactClassifier:
         )
         for routes in self.routes_by_host.values():
             critical = (route for route in routes if route.impact_class is ImpactClass.CRITICAL)
-            roots += (vertex for route in critical for vertex in (route.proxy, route.backend) if vertex)
+            roots += (vertex for route in critical for vertex in route.services)
         roots = [vertex for vertex in roots if self.configured_class(vertex) is None]
         roots += (vertex for vertex in self.graph.workloads if self.configured_class(vertex) is ImpactClass.CRITICAL)
         roots += (vertex for vertex in self.graph.backends if self.configured_class(vertex) is ImpactClass.CRITICAL)

@@ -8,9 +8,7 @@ import numpy as np
 
 from gxsim.analysis.outage.simulated_failure import SimulatedFailure
 from gxsim.analysis.state.volume_replicas import find_sole_replica_nodes
-from gxsim.kube.kubelet.node_local_data import (
-    required_paths,
-)
+from gxsim.kube.kubelet.node_local_data import required_paths
 from gxsim.kube.state import ClusterState
 from gxsim.kube.state.columns import ORIGIN_SNAPSHOT
 from gxsim.kube.state.volume_nodes import describe_volume_topology, disk_nodes
@@ -23,8 +21,6 @@ from gxsim.model.k8s.names import split_key
 from gxsim.model.k8s.volume_drivers import is_attachment_assumed, is_exclusive
 from gxsim.util.units import listed
 
-GIVEN_BY = ("gxsim lose",)
-
 
 class LocalVolumeRow(Row, frozen=True):
     """Local volumes on the failed nodes; their data is unavailable, and lost if the disk is."""
@@ -34,7 +30,7 @@ class LocalVolumeRow(Row, frozen=True):
     size_bytes: Annotated[int, "Size of the volume"]
 
 
-LOCAL_VOLUMES = TableSchema.of(LocalVolumeRow, "local_volumes", given_by=GIVEN_BY)
+LOCAL_VOLUMES = TableSchema.of(LocalVolumeRow, "local_volumes", given_by=("gxsim lose",))
 
 
 class LostData:
@@ -43,10 +39,14 @@ class LostData:
     def __init__(self, failure: SimulatedFailure):
         self.failure, self.state = failure, failure.state
 
+    def list_pvcs(self, pods: Sequence[int]) -> list[str]:
+        """List the keys of the PVCs of each of *pods*, except ephemeral ones."""
+        return [key for pod in pods for key in self.state.template_of(pod).persistent_claim_keys]
+
     def _pod_volumes(self, pods: Sequence[int]) -> list[Volume]:
         """Return the PVs that were bound to *pods* at time 0."""
         storage = self.failure.start.state.storage
-        claims = [storage.claims.get(key) for pod in pods for key in persistent_pvc_keys(self.state, pod)]
+        claims = map(storage.claims.get, self.list_pvcs(pods))
         return [storage.volumes[claim.volume] for claim in claims if claim and claim.volume in storage.volumes]
 
     def describe_volume_zones(self, pods: Sequence[int]) -> str:
@@ -77,7 +77,7 @@ class LostData:
 
     def is_topology_assumed(self, pods: Sequence[int]) -> bool:
         """Return True if it is only assumed which nodes can reach a volume of *pods*."""
-        return any(self.pvcs_with_assumed_topology.intersection(persistent_pvc_keys(self.state, pod)) for pod in pods)
+        return not self.pvcs_with_assumed_topology.isdisjoint(self.list_pvcs(pods))
 
     def local_volumes_table(self) -> Table[LocalVolumeRow]:
         """Tabulate the bound PVs whose data is stored only on the failed nodes."""
@@ -146,15 +146,9 @@ class LostData:
         return find_pvcs_without_pv(state, cluster, pods)
 
 
-def persistent_pvc_keys(state: ClusterState, pod: int) -> list[str]:
-    """Return the keys of the pod's PVCs, except ephemeral ones."""
-    template = state.template_of(pod)
-    return template.persistent_claim_keys
-
-
 def find_pvcs_without_pv(state: ClusterState, cluster: Cluster, pods: Sequence[int]) -> set[str]:
     """Return the keys of the PVCs of *pods* whose PV should exist but is missing from the snapshot."""
-    keys = {key for pod in pods for key in persistent_pvc_keys(state, pod)}
+    keys = {key for pod in pods for key in state.template_of(pod).persistent_claim_keys}
     if not keys:
         return set()
     claims = [claim for claim in cluster.claims if claim.key in keys]
@@ -166,7 +160,7 @@ def find_pvcs_without_pv(state: ClusterState, cluster: Cluster, pods: Sequence[i
     for pod in pods:
         is_placed = pod < len(cluster.pods) and cluster.pods[pod].placed  # rolled-out pods replace pods that ran
         if is_placed or state.pod_origin[pod] == ORIGIN_SNAPSHOT:
-            used.update(persistent_pvc_keys(state, pod))
+            used.update(state.template_of(pod).persistent_claim_keys)
     unbound = {claim.key for claim in claims if not (claim.bound or claim.volume)}
     new = set() if cluster.lacks("PersistentVolumeClaim") else unbound  # such as PVCs that manifests add
     return used - ((known | new) - assumed)

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.outage.lost_data import LostData, persistent_pvc_keys
+from gxsim.analysis.outage.lost_data import LostData
 from gxsim.analysis.outage.roles import explain_failover, failover_remarks
 from gxsim.analysis.outage.simulated_failure import (
     PERMANENT_FAILURE_HORIZON_S,
@@ -264,11 +264,10 @@ class OutageReasons:
         if self.failure.failed_pods.issuperset(pods):
             return Reason(ReasonCode.ALL_PODS_FAIL)
         if row.none_to_s is not None and (row.none_to_s < self.failure.ends_s or self.failure.is_repair_moot):
-            caveats = [*self._volume_caveat(pods), *self._host_path_caveat(pods), *self._cached_image_caveat(pods)]
             placement = self._describe_placement(pods, members)
             if (created_s := self._find_first_creation_s(pods)) is not None:
                 placement = placement.with_details(replaced_after_s=created_s - self.failure.lost_s)
-            return placement.also(*caveats, *self._replacement_delays(pods, row.none_s))
+            return placement.also(*self._list_caveats(pods), *self._replacement_delays(pods, row.none_s))
         pods_by_cause: dict[str, list[int]] = {}
         for pod in pods:
             if missing := self.failure.why_not_replaced(pod):
@@ -397,27 +396,18 @@ class OutageReasons:
             if startup_s > MIN_DELAY_SHARE * downtime_s and startup_s > (serving_s - repaired_s) / 2:
                 yield Reason(ReasonCode.SLOW_RESTART, details={"startup_s": startup_s})
 
-    def _volume_caveat(self, pods: Sequence[int]) -> Iterator[Reason]:
-        """Yield a caveat if the recovery of *pods* assumes that other nodes can reach their volumes."""
+    def _list_caveats(self, pods: Sequence[int]) -> Iterator[Reason]:
+        """Yield what the recovery of *pods* rests on: reachable volumes, hostPaths on the new node, cached images."""
         if self.data_loss.is_topology_assumed(pods):
             yield Reason(ReasonCode.VOLUME_ASSUMED_REACHABLE)
-
-    def _host_path_caveat(self, pods: Sequence[int]) -> Iterator[Reason]:
-        """Yield a caveat if every rescheduled pod needs a hostPath that its new node may lack."""
-        paths_by_pod = [
-            self.data_loss.required_paths_by_pod.get(pod, []) for pod in pods if pod in self.failure.rescheduled
-        ]
+        moved = {pod: self.failure.rescheduled[pod] for pod in pods if pod in self.failure.rescheduled}
+        paths_by_pod = [self.data_loss.required_paths_by_pod.get(pod, []) for pod in moved]
         if paths_by_pod and all(paths_by_pod):
             paths = tuple(dict.fromkeys(chain(*paths_by_pod)))
             yield Reason(ReasonCode.REPLACEMENT_NEEDS_PATHS, details={"paths": paths})
-
-    def _cached_image_caveat(self, pods: Sequence[int]) -> Iterator[Reason]:
-        """Yield a caveat if *pods* recover only because another node has cached an image that cannot be pulled."""
-        if not self._has_cached_image_recoveries:
-            return
-        fates = (self.failure.rescheduled[pod] for pod in pods if pod in self.failure.rescheduled)
-        for message in dict.fromkeys(find_cached_image_recoveries(self.timeline, fates).values()):
-            yield Reason(ReasonCode.RELIES_ON_CACHED_IMAGE, details={"message": message})
+        if self._has_cached_image_recoveries:
+            for message in dict.fromkeys(find_cached_image_recoveries(self.timeline, moved.values()).values()):
+                yield Reason(ReasonCode.RELIES_ON_CACHED_IMAGE, details={"message": message})
 
     @cached_property
     def _has_cached_image_recoveries(self) -> bool:
@@ -497,7 +487,7 @@ class OutageReasons:
             return returning
         match cause:
             case Cause.VOLUME | Cause.VOLUME_ZONE:
-                count = sum(len(persistent_pvc_keys(self.state, pod)) for pod in pods)
+                count = len(self.data_loss.list_pvcs(pods))
                 if cause is Cause.VOLUME:
                     location = self.failure.location_phrase
                 else:

@@ -94,8 +94,17 @@ def detect_quorum_damage(run: ObservedRun) -> Iterator[Impact]:
 
 
 def find_lost_voters(run: ObservedRun) -> Table[LostVoterRow]:
-    """Tabulate the members that lose their Raft log in *run* but not in its baseline."""
-    voters = lost_voters_table(run.health, run.from_s)
+    """Tabulate the members that restart without their Raft log in *run* but not in its baseline."""
+    state, rows = run.state, dict[tuple[str, str], LostVoterRow]()
+    messages = {
+        (event.related, event.name): event.message for event in run.timeline.events if event.reason == VOTER_LOST
+    }
+    for group in run.health.intrinsic.groups.values():
+        for pod, from_s in voter_logs(state, group).lost_s.items():
+            key = state.pod_key(pod)
+            row = LostVoterRow(group=group.name, pod=key, from_s=from_s, why=messages[group.name, key])
+            rows.setdefault((group.name, voter_name_for_pod(state, pod)), row)
+    voters = LOST_VOTERS.build(row for row in rows.values() if row.from_s >= run.from_s)
     baseline = run.baseline.derive(find_lost_voters).records() if len(voters) and run.baseline else ()
     in_baseline = {voter.pod for voter in baseline}
     return voters.keep(lambda row: row.pod not in in_baseline and is_in_namespace(row.pod, run.namespace))
@@ -156,20 +165,6 @@ def has_pending_voter(health: Health) -> bool:
     waiting = state.pod_active & (state.pod_node == PENDING)
     groups = (group for group in health.intrinsic.groups.values() if group.namespace and not group.rejoins_empty)
     return any((member_pods(state, group) & waiting).any() for group in groups)
-
-
-def lost_voters_table(health: Health, lost_s: float) -> Table[LostVoterRow]:
-    """Tabulate the members that restart without their Raft log at or after *lost_s*."""
-    state, rows = health.timeline.state, dict[tuple[str, str], LostVoterRow]()
-    messages = {
-        (event.related, event.name): event.message for event in health.timeline.events if event.reason == VOTER_LOST
-    }
-    for group in health.intrinsic.groups.values():
-        for pod, from_s in voter_logs(state, group).lost_s.items():
-            key = state.pod_key(pod)
-            row = LostVoterRow(group=group.name, pod=key, from_s=from_s, why=messages[group.name, key])
-            rows.setdefault((group.name, voter_name_for_pod(state, pod)), row)
-    return LOST_VOTERS.build(row for row in rows.values() if row.from_s >= lost_s)
 
 
 def find_workloads_with_hung_volumes(state: ClusterState, lost_quorums: Table[LostQuorumRow]) -> list[str]:

@@ -30,12 +30,13 @@ from gxsim.kube.state.timeline import Timeline
 from gxsim.model.base.notes import Note
 from gxsim.model.base.object_ref import CLUSTER, ObjectRef
 from gxsim.model.base.table import Row, Table, TableSchema
-from gxsim.model.k8s.names import is_in_namespace
+from gxsim.model.k8s.names import is_in_namespace, split_key
 from gxsim.simulation.dependencies.graph import NODE, SERVICE
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import OutageKind, find_outages
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.rng import Streams
+lazy from gxsim.analysis.runs.runner import create_simulation
 
 if TYPE_CHECKING:
     from gxsim.analysis.runs.runner import SimulationStart
@@ -246,8 +247,6 @@ class _OrderMeter:
 
     @cached_property
     def baseline(self) -> Health:
-        from gxsim.analysis.runs.runner import create_simulation  # results need no simulator
-
         simulation = create_simulation(self.start, self.start.copy_state_for(()), Streams(self.start.seed), ())
         return Health(simulation.run(self.horizon_s), self.start.case.model)
 
@@ -347,8 +346,5 @@ def _pending_workloads(timeline: Timeline, time_s: float) -> list[ObjectRef]:
     """Return the workload of each pod that waits for a node at *time_s*."""
     exists, node, phase = (timeline.at(name, time_s) for name in ("pod_exists", "pod_node", "pod_phase"))
     pods = np.flatnonzero((exists > 0) & (node == PENDING) & (phase == PHASE_PENDING))
-    workloads = []
-    for pod in pods.tolist():
-        namespace, _, name = pod_workload_key(timeline.state, pod).partition("/")
-        workloads.append(ObjectRef(pod_workload_kind(timeline.state, pod), namespace, name))
-    return workloads
+    state = timeline.state
+    return [ObjectRef(pod_workload_kind(state, pod), *split_key(pod_workload_key(state, pod))) for pod in pods.tolist()]

@@ -88,11 +88,6 @@ class FailureRuns:
         self.working = self.services - self.baseline_impact.down
         self._known = known if known and self.begin_s == BEGIN_S else {}
 
-    @property
-    def full_run_count(self) -> int:
-        """The number of failures that may need their own run, because no cache or shared run decides their impact."""
-        return len(self.failures) - len(self._shortcut_impacts)
-
     def fits_in(self, budget: WorkBudget) -> bool:
         """Return True if *budget* affords all full runs. Pod failures are sorted out only if the others fit."""
         screened, estimate = self._decide_nodes(), self.sweep.estimate_work

@@ -10,12 +10,12 @@ from gxsim.analysis.runs.failures import Failure, FailureKind, node_failures, zo
 from gxsim.kube.state import ClusterState, pod_workload_key, pod_workload_kind
 from gxsim.model.k8s.names import is_in_namespace
 from gxsim.model.spec.fault import Fault
+from gxsim.simulation.dependencies.workloads import BATCH_KINDS
 from gxsim.simulation.engine.components import COMPONENTS, REGISTRY
 
 WARM_UP_S = 600.0  # for pods to become Ready, and for alert rules to fill their ranges
 DURATION_S = 3600.0
 HORIZON_S = failure_horizon_s(WARM_UP_S, DURATION_S)
-JOB_KINDS = ("Job", "CronJob")  # their pods end by themselves
 KINDS = (FailureKind.NODE, FailureKind.ZONE, FailureKind.CRASH_LOOP, FailureKind.ALL_PODS, FailureKind.COMPONENT)
 COMPONENT_FAILURES = tuple(Failure(FailureKind.COMPONENT, name) for name in COMPONENTS if name != REGISTRY)
 
@@ -26,7 +26,7 @@ def standard_failures(state: ClusterState, namespace: str = "") -> list[Failure]
     pods = [
         pod
         for pod in running
-        if is_in_namespace(state.pod_key(pod), namespace) and pod_workload_kind(state, pod) not in JOB_KINDS
+        if is_in_namespace(state.pod_key(pod), namespace) and pod_workload_kind(state, pod) not in BATCH_KINDS
     ]
     nodes = set(np.flatnonzero(state.node_down == 0).tolist())
     if namespace:

@@ -6,7 +6,8 @@ from typing import Annotated
 import numpy as np
 
 from gxsim.analysis.outage.simulated_failure import SimulatedFailure
-from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owners
+from gxsim.kube.state import pod_top_owners
+from gxsim.kube.state.ownership import top_owner
 from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.k8s.denial import WEBHOOK
 from gxsim.model.k8s.names import is_in_namespace
@@ -58,11 +59,6 @@ def _rejection_times_s(failure: SimulatedFailure) -> dict[tuple[str, int], list[
     times_s: dict[tuple[str, int], list[float]] = {}
     for event in events:
         if event.denial and (event.kind, event.name) in rows:
-            key = event.denial.rule_name, _top_owner(failure.state, rows[event.kind, event.name])
+            key = event.denial.rule_name, top_owner(failure.state, rows[event.kind, event.name])
             times_s.setdefault(key, []).extend((event.time_s, event.last_s or event.time_s))
     return {key: rejected_s for key, rejected_s in times_s.items() if min(rejected_s) >= failure.lost_s}
-
-
-def _top_owner(state: ClusterState, owner: int) -> int:
-    parent = state.owners[owner].parent
-    return owner if parent == NO_OWNER else _top_owner(state, parent)

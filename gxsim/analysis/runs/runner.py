@@ -48,8 +48,12 @@ from gxsim.simulation.raft.control_plane_roles import ControlPlaneRoles, control
 from gxsim.simulation.raft.profiles import PROFILES, RaftProfile, group_profile
 from gxsim.simulation.storage.recovery import simulated_recoveries_s
 from gxsim.util.rng import Streams
+lazy from gxsim.analysis.runs.leaderless import record_leaderless
 lazy from gxsim.simulation.engine.routine_jobs import RoutineJobs, has_only_node_faults
 lazy from gxsim.simulation.simulator import Simulation
+lazy from gxsim.simulation.storage.contents import initial_disk_contents
+lazy from gxsim.simulation.storage.data_losses import record_cleared_databases, record_empty_pods
+lazy from gxsim.simulation.storage.etcd_quota import etcd_quota_faults
 
 # One-way delay as a fraction of the election timeout. Below it, a vote's round trip takes under half a timeout.
 SLOW_LINK_FRACTION = 0.25
@@ -206,9 +210,7 @@ class SimulationStart:
         """The initial data on each disk, or None if it is neither configured nor measured."""
         if not (self.case.model.growth or self.case.model.host_growth or self.case.cluster.measured.volumes):
             return None
-        from gxsim.simulation.storage import contents  # the growth model takes longer to import than most runs
-
-        return contents.initial_disk_contents(self.state, self.case.model)
+        return initial_disk_contents(self.state, self.case.model)
 
     @cached_property
     def roles(self) -> ControlPlaneRoles:
@@ -334,12 +336,8 @@ def simulate_failures(
         _simulate_elections(start, timeline)
         _record_quotas(start, timeline)
         if spec.awaits_restore:
-            from gxsim.simulation.storage.data_losses import record_cleared_databases  # only Scenarios need it
-
             record_cleared_databases(timeline, start.case.model)
         if state.records.read(LostDisks).has_losses:
-            from gxsim.simulation.storage.data_losses import record_empty_pods  # most runs lose no data
-
             record_empty_pods(timeline, start.case.model)
         tables = RunTables(start.case, timeline)
         yield CompletedRun(
@@ -356,9 +354,6 @@ def _simulate_elections(start: SimulationStart, timeline: Timeline) -> None:
     """Record leaderless periods in *timeline*, if slow links or disks could disturb a consensus group."""
     model = start.case.model
     if model.consensus_groups and (timeline.degradations or has_slow_links(model)):
-        # most runs do not need to import the Raft simulation
-        from gxsim.analysis.runs.leaderless import record_leaderless
-
         record_leaderless(timeline, model, start.seed)
 
 
@@ -385,9 +380,7 @@ def _etcd_quota_faults(start: SimulationStart, horizon_s: float) -> tuple[Fault,
     """Return the fault that etcd's space quota causes if its database fills up before *horizon_s*."""
     if not (start.case.model.host_growth and start.etcd_nodes):
         return ()
-    from gxsim.simulation.storage import etcd_quota  # the growth model is slow to import
-
-    return etcd_quota.etcd_quota_faults(start.case.model, horizon_s)
+    return etcd_quota_faults(start.case.model, horizon_s)
 
 
 def create_simulation(

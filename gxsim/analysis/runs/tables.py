@@ -24,6 +24,14 @@ from gxsim.simulation.results.services import service_interval_table, service_ta
 from gxsim.simulation.results.unrecovered import unrecovered_table
 from gxsim.simulation.results.uptime import uptime_table
 from gxsim.simulation.results.workloads import SKEWS, NodeLossRow, SkewRow, node_failure_table, workload_table
+lazy from gxsim.simulation.results.cron_jobs import job_tables
+lazy from gxsim.simulation.results.degradations import degradation_table
+lazy from gxsim.simulation.results.disks import disk_table
+lazy from gxsim.simulation.results.events import event_table
+lazy from gxsim.simulation.results.full_disks import full_disk_table
+lazy from gxsim.simulation.results.incident.timeline import incident_tables
+lazy from gxsim.simulation.results.volumes import volume_table
+lazy from gxsim.simulation.storage.data_losses import data_recovery_table, find_data_losses
 
 
 class RunTables(Mapping[str, Table]):
@@ -33,8 +41,7 @@ class RunTables(Mapping[str, Table]):
     """
 
     def __init__(self, case: Case, timeline: Timeline):
-        state = timeline.state
-        self.case, self.state, self.timeline = case, state, timeline
+        self.case, self.state, self.timeline = case, timeline.state, timeline
         self._cache: dict[str, Table] = {}
 
     def __getitem__(self, name: str) -> Table:
@@ -80,66 +87,23 @@ class RunTables(Mapping[str, Table]):
         return node_load(self.timeline, self.case.model, np.array(list(self.sample_times_s.values())))
 
 
-# These imports are deferred: they take about 0.1 s, and most commands do not need them.
-
-
 def _incident(run: RunTables) -> Sequence[Table]:
     """Build the tables of the incident timeline."""
-    from gxsim.simulation.results.incident.timeline import incident_tables
-
     return incident_tables(run.timeline, run.services, run.quorum, run["unrecovered"], run.health)
 
 
-def _degradations(run: RunTables) -> Table:
-    from gxsim.simulation.results.degradations import degradation_table
-
-    return degradation_table(run.timeline)
-
-
-def _events(run: RunTables) -> Table:
-    from gxsim.simulation.results.events import event_table
-
-    return event_table(run.timeline)
-
-
 def _jobs(run: RunTables) -> Sequence[Table]:
-    from gxsim.simulation.results.cron_jobs import job_tables
-
     return job_tables(run.timeline, run.case.model, run.case.began_unix_s)
-
-
-def _volumes(run: RunTables) -> Table:
-    from gxsim.simulation.results.volumes import volume_table
-
-    return volume_table(run.timeline, run.case.model)
-
-
-def _data_recovery(run: RunTables) -> Table:
-    from gxsim.simulation.storage.data_losses import data_recovery_table, find_data_losses
-
-    return data_recovery_table(find_data_losses(run.timeline, run.case.model))
-
-
-def _disks(run: RunTables) -> Table:
-    from gxsim.simulation.results.disks import disk_table
-
-    return disk_table(run.timeline)
-
-
-def _full_disks(run: RunTables) -> Table:
-    from gxsim.simulation.results.full_disks import full_disk_table
-
-    return full_disk_table(run.health)
 
 
 TABLE_BUILDERS: dict[str, Callable[[RunTables], Table | Sequence[Table]]] = {
     "node_losses": lambda run: node_failure_table(run.timeline),
-    "degradations": _degradations,
+    "degradations": lambda run: degradation_table(run.timeline),
     "incident": _incident,
     "incident_objects": _incident,
     "pods": lambda run: pod_table(run.timeline, run.causes),
     "unrecovered": lambda run: unrecovered_table(run.timeline, run.causes),
-    "events": _events,
+    "events": lambda run: event_table(run.timeline),
     "services": lambda run: service_table(run.services, run.timeline.horizon_s, run.health),
     "failing": lambda run: failing_table(run.health, SOONEST_S),
     "returns": lambda run: returns_table(run.health, run.causes),
@@ -154,10 +118,10 @@ TABLE_BUILDERS: dict[str, Callable[[RunTables], Table | Sequence[Table]]] = {
     "scalings": lambda run: scaling_table(run.timeline),
     "jobs": _jobs,
     "cron_jobs": _jobs,
-    "volumes": _volumes,
-    "data_recovery": _data_recovery,
-    "disks": _disks,
-    "full_disks": _full_disks,
+    "volumes": lambda run: volume_table(run.timeline, run.case.model),
+    "data_recovery": lambda run: data_recovery_table(find_data_losses(run.timeline, run.case.model)),
+    "disks": lambda run: disk_table(run.timeline),
+    "full_disks": lambda run: full_disk_table(run.health),
     "nodes": lambda run: node_table(run.state, run.load, tuple(run.sample_times_s)),
     "documented_load": lambda run: documented_load_table(run.state, run.load, run.case.model),
 }

@@ -3,7 +3,6 @@
 import math
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping
-from copy import copy
 from dataclasses import dataclass, replace
 from functools import cached_property, partial
 from typing import Annotated
@@ -358,7 +357,7 @@ class Assessment:
         """All applications, worst first."""
         known = self.judge.applications.all
         in_scope = (application for application in known if self.namespace in ("", application.namespace))
-        worst = [_worst_of(outcomes) for outcomes in self.outcomes.values()]
+        worst = [next(iter(outcomes.values())).worst for outcomes in self.outcomes.values()]
         ordered = [judgement.application for judgement in worst if judgement.fails]
         ordered += (outcome.application for outcome in self.unseen if outcome.status is Status.UNDECIDED)
         ordered += (item.application for item in worst if self.counts(item) and not item.is_settled)
@@ -481,18 +480,13 @@ def judge_alike(judge: Judge, damages: Iterable[Damage]) -> bool:
 
     An outage can have several causes, and only a run shows whether it is put down to the one that an exception names.
     """
-    trial, statuses = copy(judge), set()
-    trial.exceptions = judge.exceptions.without_tracking()
+    trial, statuses = judge.without_tracking(), set()
     for damage in damages:
         judgements = trial.judge(damage.impacts, disruption_of(damage.failure.kind))
         if any(item.downtime_s is None or (item.exception and item.exception.takes_down) for item in judgements):
             return False
         statuses.add(frozenset((item.impact.object, item.status) for item in judgements))
     return len(statuses) == 1
-
-
-def _worst_of(outcomes: Mapping[Disruption | None, ApplicationOutcome]) -> Judgement:
-    return next(iter(outcomes.values())).worst
 
 
 def _name_luck(luck: Luck) -> str:

@@ -49,6 +49,7 @@ from gxsim.simulation.raft.members import live_voter_nodes
 from gxsim.simulation.reasons import Reason, ReasonCode
 from gxsim.simulation.reasons.broken_components import explain_lost_redundancy, explain_stopped_component
 from gxsim.util.sentences import NamedNode, Sentence
+lazy from gxsim.analysis.state.pdb_eviction import eviction_blocker, explain_pdb
 
 PLACEMENT_CODES = (ReasonCode.ONLY_POD_AFFECTED, ReasonCode.BOTH_PODS_AFFECTED, ReasonCode.ALL_PODS_AFFECTED)
 # These only restate that the object is down.
@@ -113,9 +114,6 @@ class MechanismFinder:
 
     def of_pdb(self, ref: ObjectRef) -> Mechanism:
         """Return why a PDB blocks the eviction of a pod of the workload *ref*. It has no reasons if none does."""
-        # deferred for a faster start-up: a node failure involves no PDB
-        from gxsim.analysis.state.pdb_eviction import eviction_blocker, explain_pdb
-
         for workload in self._applications.workloads(ref):
             for pod in self._list_pods(workload):
                 if eviction_blocker(self._state, pod):

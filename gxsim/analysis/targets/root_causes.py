@@ -368,7 +368,7 @@ class _Tracer:
         known = {(item.impact.object, self.find_subject(item.impact.root_object)) for item in outages}
         positions = defaultdict[Vertex, list[int]](list)
         for position, outage in enumerate(outages):
-            for vertex in self._list_needed(outage.impact):
+            for vertex in self._classifier.list_needed(outage.impact):
                 positions[vertex].append(position)
         for root in outages:
             if not (root.impact.is_down and root.impact.root_object == root.impact.object):
@@ -392,15 +392,6 @@ class _Tracer:
         if vertex not in self._reach:
             self._reach[vertex] = propagate_failure(self._classifier.graph, [vertex])
         return self._reach[vertex]
-
-    def _list_needed(self, impact: Impact) -> list[Vertex]:
-        """List what the object of *impact* is down with: itself, or the proxies and backends of a host."""
-        if not is_route(impact):
-            return [impact.vertex]
-        host, _, path = impact.object.name.partition("/")
-        routes = self._classifier.routes_by_host.get(replace(impact.object, name=host), ())
-        routes = [route for route in routes if not path or route.path == f"/{path}"]
-        return [service for route in routes for service in (route.proxy, route.backend) if service]
 
 
 def _is_open_outage(judgement: Judgement) -> bool:

@@ -148,11 +148,11 @@ def survive(
         from gxsim.commands.failures.survive.written_plan import write_plan
 
         result = result.with_step_names()
-        written = write_plan(result, horizon_s=horizon, most=max_losses)
+        written = write_plan(result, most=max_losses)
     elif advise and result.planning and not (view.quiet or view.is_data):
         from gxsim.commands.failures.survive.written_plan import compare_plan
 
-        whole = compare_plan(result, horizon_s=horizon, most=max_losses)
+        whole = compare_plan(result, most=max_losses)
     _show_cluster(result, view, options=options, out=out.path if out else None, whole=whole, written=written)
     if out:
         _write_report(result, written, out, case)

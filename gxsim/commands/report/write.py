@@ -98,7 +98,7 @@ def _build_files(result: object, folder: Path, *, page: bool) -> tuple[dict[str,
             case = result.judged.judge.classifier.case
             return build_drain_contents(result, case, folder, render(result).risks, {}).texts, case
         case Survival():
-            written = write_plan(result, horizon_s=result.horizon_s) if result.planning else None
+            written = write_plan(result) if result.planning else None
             fixes = plan_files(result, written) if written else {}
             return survive_files(result.with_step_names(), written) | fixes, result.judge.classifier.case
         case Availability():

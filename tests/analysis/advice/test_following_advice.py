@@ -118,8 +118,8 @@ def test_a_replica_comes_with_the_quota_that_it_needs():
     nodes, shop = str(k8s.write_yaml("nodes.yaml", UNLABELLED)), str(k8s.write_yaml("shop.yaml", proxy()))
     limit = str(k8s.write_yaml("quota.yaml", [quota(1)]))
     result = survive(nodes, shop, limit, max_downtime="2m")
-    [group], [decision] = result.cause_groups, result.plan.decisions
-    assert group.mitigation is Remedy.QUOTA_AND_REPLICA
+    [group], [decision] = result.tables["cause_groups"].records(), result.plan.decisions
+    assert group.mitigation == Remedy.QUOTA_AND_REPLICA.label
     assert "ResourceQuota" in decision.cause
     assert any("shop/team" in fix.text for fix in decision.fixes)
 

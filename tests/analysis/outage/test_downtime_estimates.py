@@ -7,8 +7,13 @@ import pytest
 import gxsim
 from gxsim.analysis.inputs.case import resolve_case
 from gxsim.analysis.outage.damage import ONE_NODE
-from gxsim.analysis.outage.downtime_estimates import Bound, DowntimeEstimator
-from gxsim.analysis.outage.pod_classes import TESTED_FIELDS, TESTED_VOLUME_FIELDS, has_only_tested_fields
+from gxsim.analysis.outage.downtime_estimates import (
+    TESTED_FIELDS,
+    TESTED_VOLUME_FIELDS,
+    Bound,
+    DowntimeEstimator,
+    has_only_tested_fields,
+)
 from gxsim.analysis.targets.judge import Judge
 from gxsim.analysis.targets.proposals import propose_exceptions
 from gxsim.analysis.targets.suite import resolve_suite

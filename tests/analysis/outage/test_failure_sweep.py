@@ -144,7 +144,7 @@ def test_pod_failures_that_share_a_fault_have_the_impact_of_separate_runs(tmp_pa
     runs = FailureRuns(SimulationStart(resolve_case(random_cluster(seed).write(tmp_path))))
     shared = {failure: impact for failure, impact in zip(runs.failures, runs.evaluate(), strict=True) if failure.pods}
     assert shared == {failure: simulate_impact(runs.sweep, failure, runs.working) for failure in shared}
-    assert runs.full_run_count < len(runs.failures)
+    assert runs._shortcut_impacts
 
 
 @pytest.mark.slow_variations

@@ -10,7 +10,7 @@ from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.targets.judge import Status
 from gxsim.analysis.targets.proposals import explain_cause
 from gxsim.analysis.targets.root_causes import find_root_causes
-from gxsim.commands.failures.survive.proposed_exceptions import _is_open
+from gxsim.commands.failures.survive.written_plan import _is_open
 from tests.support import builders as b
 from tests.support.suites import component
 

@@ -8,7 +8,7 @@ import pytest
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.state.initial_state import build_unscheduled_state
-from gxsim.commands.failures.lose.report.table import impact_rows
+from gxsim.commands.failures.lose.report.table import LossWording
 from gxsim.kube.datastores.resolution import find_stores
 from gxsim.model.base.notes import GapReason
 from tests.support import builders as b
@@ -147,5 +147,6 @@ def test_etcd_is_down_from_its_quota_on(tmp_path, growth, days):
 def test_a_primary_with_a_full_wal_volume_is_not_said_to_carry_on(tmp_path):
     model = d.write_model(tmp_path, growth=[WAL])
     case = d.load_manifests(tmp_path, [d.cloudnative_pg(walStorage={"size": "1Gi"})], model)
-    rows = impact_rows(gxsim.lose(case, "b", duration_s=7200))
+    wording = LossWording(gxsim.lose(case, "b", duration_s=7200))
+    rows = list(map(wording.describe, wording.impacts))
     assert any("db-rw is also down" in row.why for row in rows)

@@ -6,7 +6,6 @@ from enum import Enum, auto
 from typing import NamedTuple
 
 from gxsim.analysis.outage.ingress_paths import describe_blocked_ingress
-from gxsim.analysis.outage.lost_data import persistent_pvc_keys
 from gxsim.analysis.state.volume_replicas import find_sole_replica_nodes
 from gxsim.commands.failures.availability import rates as kinds
 from gxsim.commands.failures.availability.components import PartFailure, has_data_in_host_path
@@ -455,7 +454,7 @@ def _check_node_local_data(single_failures: SingleFailures) -> Iterator[Caveat]:
 def _check_volume_replicas(single_failures: SingleFailures) -> Iterator[Caveat]:
     """Yield a caveat for the first part whose failure may take down every replica of a volume."""
     state, failed_nodes = single_failures.state, single_failures.replicas.failover_nodes.failed_nodes
-    pvcs = {pvc for pod in single_failures.pods for pvc in persistent_pvc_keys(state, pod)}
+    pvcs = {pvc for pod in single_failures.pods for pvc in state.template_of(pod).persistent_claim_keys}
     volumes = [
         volume for volume in state.storage.volumes.values() if volume.claim in pvcs and not disk_nodes(state, volume)
     ]

@@ -5,7 +5,6 @@ from dataclasses import dataclass, replace
 from typing import NamedTuple
 
 from gxsim.analysis.outage.failure_sweep import build_faults
-from gxsim.analysis.outage.lost_data import persistent_pvc_keys
 from gxsim.analysis.outage.simulated_failure import area_outage_fault, build_target_faults
 from gxsim.analysis.outage.standard_failures import COMPONENT_FAILURES
 from gxsim.analysis.runs.runner import SimulationStart, node_stop_fault
@@ -48,7 +47,7 @@ def find_node_local_data(
     surviving = [backup for backup in backups if backup.off_node or backup.replicated]
     for pod in pods:
         template, node = state.template_of(pod), int(state.pod_node[pod])
-        has_volume = any(node in nodes_by_pvc.get(pvc, ()) for pvc in persistent_pvc_keys(state, pod))
+        has_volume = any(node in nodes_by_pvc.get(pvc, ()) for pvc in state.template_of(pod).persistent_claim_keys)
         if node != PENDING and (has_volume or has_data_in_host_path(state, pod)):
             workload = template.namespace, owner_name(state, pod)
             backup = next((candidate for candidate in surviving if candidate.matches_workload(*workload)), None)

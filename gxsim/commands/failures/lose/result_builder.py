@@ -3,6 +3,7 @@
 The failure is not blamed for what also goes wrong in the baseline, a run of the same length without it.
 """
 
+import math
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property
@@ -10,6 +11,7 @@ from functools import cached_property
 import numpy as np
 from msgspec import structs
 
+from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.inputs.input_summary import InputSummary, get_summary
 from gxsim.analysis.inputs.missing_kinds import add_missing_kind_notes, has_preempted
 from gxsim.analysis.outage.connection_errors import NO_TARGETS, ErrorTolerance, RunErrors
@@ -22,8 +24,15 @@ from gxsim.analysis.outage.failed_jobs import (
     find_affected_jobs,
     scoped_job_tables,
 )
-from gxsim.analysis.outage.find_impacts import outage_impacts
-from gxsim.analysis.outage.impact import Impact
+from gxsim.analysis.outage.find_impacts import (
+    find_impacts,
+    judge_preexisting,
+    other_run_impacts,
+    outage_impacts,
+    race_impacts,
+    with_order_shares,
+)
+from gxsim.analysis.outage.impact import WORKLOAD, Impact, object_ref
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
 from gxsim.analysis.outage.lost_data import LostData
 from gxsim.analysis.outage.lost_files import (
@@ -32,6 +41,7 @@ from gxsim.analysis.outage.lost_files import (
     host_paths_table,
 )
 from gxsim.analysis.outage.missing_pods import missing_pods_table
+from gxsim.analysis.outage.ongoing_outages import is_foundation_outage, report_impact
 from gxsim.analysis.outage.out_of_memory import out_of_memory_table
 from gxsim.analysis.outage.outage_reasons import OutageReasons, find_endpoint_losses, find_uncertain_recoveries
 from gxsim.analysis.outage.quorum_loss import find_lost_quorums, find_lost_voters, find_workloads_with_hung_volumes
@@ -40,7 +50,7 @@ from gxsim.analysis.outage.simulated_failure import SimulatedFailure
 from gxsim.analysis.outage.webhook_rejections import webhook_rejections_table
 from gxsim.analysis.placement.restart_tables import build_not_restartable_table
 from gxsim.analysis.runs.failures import BEGIN_S
-from gxsim.commands.failures.lose.impacts import with_impacts
+from gxsim.analysis.state.reported_trouble import find_current_reports
 from gxsim.commands.failures.lose.result import (
     SERVICES_AFTER_LOSS,
     WORKLOADS_WITHOUT_SERVICE,
@@ -70,6 +80,7 @@ from gxsim.model.base.notes import (
     ASSUMED,
     Note,
 )
+from gxsim.model.base.object_ref import CLUSTER, ObjectRef
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.names import is_in_namespace, split_key
 from gxsim.model.k8s.node import ARCH
@@ -88,10 +99,12 @@ from gxsim.simulation.dependencies.graph import (
 from gxsim.simulation.dependencies.outages import Outage, OutageKind, called_or_dependent
 from gxsim.simulation.dependencies.root_cause import RootCauseFinder
 from gxsim.simulation.reasons import Reason, brief_text
+from gxsim.simulation.results import ranges
 from gxsim.simulation.results.health import FailingRow, outage_table
 from gxsim.simulation.results.lags import lag_table
 from gxsim.simulation.results.node_pools import pool_tables
 from gxsim.simulation.results.pod_reasons import PodReasons
+from gxsim.simulation.results.ranges import RangeRow
 from gxsim.simulation.results.recovery_order import RETURNS, RecoveryOrderRow, returns_table
 from gxsim.simulation.results.scalings import scaling_table
 from gxsim.simulation.results.scope import is_in_scope
@@ -99,9 +112,11 @@ from gxsim.simulation.results.services import ServiceEndpointsRow, service_table
 from gxsim.simulation.results.workloads import node_failure_table
 from gxsim.simulation.storage.replica_disks import ReplicaDisks, UnrestoredVolume
 from gxsim.util.units import human_duration
+lazy from gxsim.simulation.storage.retained_wal import LONG_FAILURE_S, retained_wal_notes, unknown_wal_notes
 
 KINDS_WITH_PODS = (OutageKind.SERVICE, OutageKind.WORKLOAD)
 CLUSTER_SCOPED_KINDS = (PATH, ENTRY, CHANNEL, DNS.kind)
+DOWNTIME_MEASURES = (ranges.UNAVAILABLE, ranges.NO_POD, ranges.NO_MAJORITY)
 
 
 class ResultBuilder:
@@ -114,9 +129,8 @@ class ResultBuilder:
         self.classifier, self._tolerance = classifier, tolerance
         self.failure, self.state, self.timeline = failure, failure.state, failure.timeline
         self.data_loss = LostData(failure)
-        self.new_outages = failure.new_outages
         self.directly_down = {
-            outage.name for outage in self.new_outages if outage.is_direct and outage.kind in KINDS_WITH_PODS
+            outage.name for outage in failure.new_outages if outage.is_direct and outage.kind in KINDS_WITH_PODS
         }
         self.reasons = OutageReasons(failure, self.data_loss)
 
@@ -126,14 +140,22 @@ class ResultBuilder:
 
     def with_impacts(self, result: LossAnswer) -> LossAnswer:
         """Return *result* with its impacts. Call it again after adding the tables ``races`` or ``ranges``."""
-        result = with_impacts(result, self._observed, self.classifier)
-        members = {impact.vertex for impact in result.impacts if impact.effect is Effect.LOSES_MEMBER}
-        return replace(result, outages=tuple(outage for outage in result.outages if outage.vertex not in members))
+        classifier, metrics = self.classifier, ranges.index_ranges(result.ranges)
+        detected = judge_preexisting(self._observed, result.beginning.services, result.case.cluster, result.lost_s)
+        observed = [_refine_outage(impact, metrics) for impact in detected]
+        observed = [_with_incident(impact, classifier, result.lost_s) for impact in observed]
+        reports = (report for report in find_current_reports(classifier.state) if report.is_foundation_down)
+        observed += (report_impact(classifier.state, report) for report in reports)
+        observed += [*_broken_input(result), *_unconfirmed(result), *race_impacts(result.races)]
+        impacts = with_order_shares(find_impacts(observed, classifier, result.namespace), result.races)
+        members = {impact.vertex for impact in impacts if impact.effect is Effect.LOSES_MEMBER}
+        outages = tuple(outage for outage in result.outages if outage.vertex not in members)
+        return replace(result, impacts=impacts, outages=outages)
 
     @cached_property
     def _detected(self) -> list[Impact]:
         """The detected impacts, except for outages that rest on unknown nodes."""
-        unconfirmed = set(self.new_outages).difference(self._known_outages)
+        unconfirmed = set(self.failure.new_outages).difference(self._known_outages)
         return [impact for impact in detect_impacts(self.failure) if impact.outage not in unconfirmed]
 
     @cached_property
@@ -332,7 +354,7 @@ class ResultBuilder:
     @cached_property
     def _known_outages(self) -> list[Outage]:
         """The new outages, except those that depend on pods with unknown nodes."""
-        health, outages = self.failure.health, self.new_outages
+        health, outages = self.failure.health, self.failure.new_outages
         if not self.failure.on_unknown_node.any():
             return outages
         unknown = set(map(service_vertex, services_of_pods(self.state, self.failure.on_unknown_node)))
@@ -387,15 +409,11 @@ class ResultBuilder:
         start, duration_s = self.failure.start, self.failure.duration_s
         if not any(store.streaming and store.streaming.has_slots for store in find_stores(start.state)):
             return
-        from gxsim.simulation.storage import retained_wal  # the growth model is slow to import
-
         failed = self.timeline.changes("node_down").rows.tolist()
-        is_long = duration_s is not None and duration_s >= retained_wal.LONG_FAILURE_S
-        yield from retained_wal.unknown_wal_notes(start.state, start.case.model, failed, is_long=is_long)
+        is_long = duration_s is not None and duration_s >= LONG_FAILURE_S
+        yield from unknown_wal_notes(start.state, start.case.model, failed, is_long=is_long)
         if duration_s is None:
-            yield from retained_wal.retained_wal_notes(
-                start.state, self.state, start.case.model, end_s=self.timeline.horizon_s
-            )
+            yield from retained_wal_notes(start.state, self.state, start.case.model, end_s=self.timeline.horizon_s)
 
     def _platform_notes(self) -> Iterator[Note]:
         """Yield notes on workloads that move to an architecture on which none of their pods ran before."""
@@ -533,3 +551,55 @@ class ResultBuilder:
 def _count_dead_endpoints(series: ServiceSeries) -> tuple[int, int]:
     """Return how many endpoints get traffic but do not respond as the failure begins, and how many get traffic."""
     return int(series.believed[0] - series.answering[0]), int(series.believed[0])
+
+
+def _with_incident(impact: Impact, classifier: ImpactClassifier, lost_s: float) -> Impact:
+    """Let an outage that is under way count towards the verdict if all workloads suffer from it."""
+    if impact.is_preexisting and (impact.vertex == CONTROL_PLANE or is_foundation_outage(impact, classifier, lost_s)):
+        return replace(impact, is_incident=True)
+    return impact
+
+
+def _refine_outage(impact: Impact, metrics: Mapping[Sequence[str], RangeRow]) -> Impact:
+    """Add to an outage its downtime in other runs, according to *metrics*."""
+    outage = impact.outage
+    if impact.is_preexisting:
+        return impact
+    if outage is None or not impact.is_down or impact.downtime_s is None:
+        return impact
+    kind = ranges.WORKLOAD if outage.kind is OutageKind.WORKLOAD and outage.is_direct else impact.object.kind
+    downtime = next(filter(None, (metrics.get((kind, impact.name, measure)) for measure in DOWNTIME_MEASURES)), None)
+    permanent = metrics.get((kind, impact.name, ranges.NOT_BACK))
+    if downtime is None or (permanent and permanent.low):
+        return impact
+    return replace(impact, downtime_range_s=(downtime.low, math.inf if permanent else downtime.high))
+
+
+def _service_or_workload(result: LossAnswer, key: str) -> ObjectRef:
+    service = object_ref(key, SERVICE)
+    is_service = (service.kind, service.namespace, service.name) in result.health.graph.backends
+    return service if is_service else object_ref(key, WORKLOAD)
+
+
+def _broken_input(result: LossAnswer) -> Iterator[Impact]:
+    """Yield what the input itself takes down, through changes to the snapshot or because no pod can run."""
+    broken = [_service_or_workload(result, name) for name in result.taken_down]
+    for subject in [CLUSTER] if result.runs_nothing else broken:
+        yield Impact(subject, Effect.DOWN, is_preexisting=True, is_incident=True)
+
+
+def _unconfirmed(result: LossAnswer) -> Iterator[Impact]:
+    """Yield what depends on where pods run that the snapshot lacks, and what occurs only with other seeds."""
+    for service in result.outages_as_placed:
+        downtime_s = math.inf if service.none_to_s is None else service.none_s
+        subject = _service_or_workload(result, service.service)
+        yield Impact(subject, Effect.DOWN_AS_PLACED, downtime_s=downtime_s)
+    for name in result.on_unknown_nodes:
+        if name not in result.down_as_placed:
+            yield Impact(_service_or_workload(result, name), Effect.UNKNOWN_PLACEMENT)
+    known = {*(outage.name for outage in result.outages), *result.anyway}
+    ranked = sorted(other_run_impacts(result.ranges, result.runs), key=lambda impact: impact.verdict)
+    others = {impact.name: impact for impact in ranked if impact.name not in known}.values()  # the worst of each
+    yield from others
+    if result.outage_runs and not result.outages and all(impact.verdict < Verdict.OUTAGE for impact in others):
+        yield Impact(CLUSTER, Effect.DOWN_AS_PLACED if result.down_as_placed else Effect.DOWN, severity=Verdict.OUTAGE)

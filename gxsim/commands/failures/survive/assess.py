@@ -19,17 +19,13 @@ from gxsim.analysis.gaps.external_controllers import workloads_on_nodes
 from gxsim.analysis.inputs.case import with_settled_hpas
 from gxsim.analysis.inputs.input_summary import InputSummary, SingleRun, get_summary
 from gxsim.analysis.inputs.missing_kinds import add_missing_kind_notes
-from gxsim.analysis.outage.damage import (
-    ONE_NODE,
-    SPOT_POOLS,
-    Damage,
-    EvaluationMethod,
-    size_label,
-)
-from gxsim.analysis.outage.dead_ends import find_dead_ends
+from gxsim.analysis.outage.damage import ONE_NODE, SPOT_POOLS, ZONES, Damage, EvaluationMethod, size_label
+from gxsim.analysis.outage.dead_ends import find_dead_ends, find_unseen_backends
+from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.failure_sweep import FailureSweep
-from gxsim.analysis.outage.impact import HOST, Impact, is_behind_proxy
+from gxsim.analysis.outage.impact import HOST, Impact, is_behind_proxy, object_ref
 from gxsim.analysis.outage.ongoing_outages import find_down_workloads, find_ongoing_outages
+from gxsim.analysis.outage.overloads import with_process_gap
 from gxsim.analysis.outage.service_impact import scored_services
 from gxsim.analysis.placement.blocker_labels import describe_blockers
 from gxsim.analysis.placement.place import no_node_error
@@ -51,10 +47,10 @@ from gxsim.analysis.runs.parallel import keep_workers
 from gxsim.analysis.runs.runner import SimulationStart, reuse_start
 from gxsim.analysis.runs.work_budget import DEFAULT_WORK, NOTICEABLE_WORK, SWEEP_WORK, WorkBudget
 from gxsim.analysis.state.unready_pods import explain_unready
-from gxsim.analysis.targets import quorum_warnings
-from gxsim.analysis.targets.assessment import Assessment, needs_run
+from gxsim.analysis.targets.assessment import Assessment, judge_damages, judge_disks, judge_orders, needs_run
 from gxsim.analysis.targets.judge import Judge
 from gxsim.analysis.targets.luck import find_luck
+from gxsim.analysis.targets.quorum_warnings import find_quorum_warnings, is_accepted
 from gxsim.analysis.targets.root_causes import JudgedFailure
 from gxsim.analysis.targets.stakes import rank_failures
 from gxsim.analysis.targets.suite import Suite
@@ -75,7 +71,6 @@ from gxsim.commands.failures.survive.result import (
     Survival,
     SurvivalRow,
 )
-from gxsim.commands.failures.survive.targets import with_assessment
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.state import ClusterState
 from gxsim.kube.state.selection import find_unresolved_target_ports
@@ -86,16 +81,17 @@ from gxsim.model.base.notes import Action
 from gxsim.model.base.table import Table
 from gxsim.model.spec.suite import Disruption
 from gxsim.simulation.dependencies.denied_dependencies import find_initial_denials
-from gxsim.simulation.dependencies.graph import GROUP, SERVICE
+from gxsim.simulation.dependencies.graph import GROUP, SERVICE, service_vertex
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import Outage, OutageKind
 from gxsim.simulation.dependencies.propagation import FAILS, find_down_by_policy
 from gxsim.simulation.dependencies.quorum_stores import quorum_tolerance
 from gxsim.simulation.dependencies.root_cause import RootCauseFinder
-from gxsim.simulation.reasons import ReasonCode, brief_text
+from gxsim.simulation.reasons import Reason, ReasonCode, brief_text
 from gxsim.simulation.results.scope import is_in_scope
 from gxsim.util.kernels.intervals import at
 from gxsim.util.units import counted
+lazy from gxsim.analysis.drain.targets import judge_upgrade
 
 SELF_EXPLAINING = (ReasonCode.BACKEND_SCALED_TO_ZERO, ReasonCode.TERMINATING_AT_START)  # of a Service that is down
 WARM_UP_S = MAX_WARM_UP_S  # time for starting pods to become ready before a Service counts as down
@@ -155,7 +151,11 @@ def assess(case: Case, suite: Suite, options: AssessOptions, sweep: FailureSweep
     budget = WorkBudget(SWEEP_WORK, spent=sum(map(sweep.estimate_work, sweep.simulated)))
     search = DamageSearch(sweep, budget, judge.importance)
     if sweep.start.case.cluster.has_placeholder_nodes:
-        survival = _screen_placeholder_nodes(search, judge, options.owner_label)
+        # Each pod's ``nodeName`` shows what a node takes down. Recovery depends on the missing Nodes.
+        failures = [fail_nodes(sweep.start.state, (node,)) for node in range(len(sweep.start.state.nodes))]
+        survival = _describe_baseline(sweep, judge, options.owner_label)
+        survival = replace(survival, possible={ONE_NODE: len(failures)}, lacks_nodes=True)
+        survival = _with_damages(survival, sweep, search.damages(failures))
     else:
         survival = _simulate_failures(search, judge, options)
     find_fixes = partial(find_survival_fixes, survival, sweep, is_brief=options.is_brief)
@@ -213,33 +213,20 @@ def _simulate_failures(search: DamageSearch, judge: Judge, options: AssessOption
     if len(state.nodes) == 1:
         warnings = (*warnings, "the cluster has only one node, so its failure takes down everything")
     possible = {size_label(size): math.comb(len(state.nodes), size) for size in options.sizes}
+    survival = _describe_baseline(sweep, judge, options.owner_label)
+    critical_domains = find_quorum_warnings(sweep, judge, options.label)
     survival = replace(
-        _describe_baseline(sweep, judge, options.owner_label),
+        survival,
         possible=possible | {kind: len(failures) for kind, failures in domains.items()},
         warnings=warnings,
         region_label=options.label,
-        quorum_warnings=_find_unaccepted_quorum_warnings(sweep, judge, options.label),
-        start=start,
+        quorum_warnings=tuple(warning for warning in critical_domains if not is_accepted(warning, judge)),
         duration_s=sweep.duration_s,
         horizon_s=options.horizon_s,
-        has_advice=options.has_advice,
-        drains=_judge_drains(start, judge, namespace),
+        drains=judge_upgrade(start.case, judge, namespace) if suite.asks_about(Disruption.DRAIN) else None,
         drift=find_source_drift(start, namespace) if options.has_drift else SourceDrift(),
     )
     return _Stages(survival, search, domains, options).run()
-
-
-def _find_unaccepted_quorum_warnings(sweep: FailureSweep, judge: Judge, region_label: str) -> tuple[Impact, ...]:
-    warnings = quorum_warnings.find_quorum_warnings(sweep, judge, region_label)
-    return tuple(warning for warning in warnings if not quorum_warnings.is_accepted(warning, judge))
-
-
-def _judge_drains(start: SimulationStart, judge: Judge, namespace: str) -> JudgedFailure | None:
-    if not judge.suite.asks_about(Disruption.DRAIN):
-        return None
-    from gxsim.analysis.drain.targets import judge_upgrade  # start-up time
-
-    return judge_upgrade(start.case, judge, namespace)
 
 
 class _Stages:
@@ -273,7 +260,7 @@ class _Stages:
             self._on_verdict(singles)
             self._on_verdict = None
 
-        if singles.has_advice and singles.single_points():
+        if options.has_advice and singles.single_points():
             search.budget.reserve(DEFAULT_WORK)  # for the trials of fixes
         search.simulate(areas, "zone failures")
         if not self._most:
@@ -347,19 +334,6 @@ class _Stages:
         return _with_damages(self._survival, self._search.sweep, self._search.damages(chain(*groups)))
 
 
-def _screen_placeholder_nodes(search: DamageSearch, judge: Judge, owner_label: str) -> Survival:
-    """Find what each node takes down, from each pod's ``nodeName`` alone. Recovery depends on the missing Nodes."""
-    start = search.sweep.start
-    failures = [fail_nodes(start.state, (node,)) for node in range(len(start.state.nodes))]
-    survival = replace(
-        _describe_baseline(search.sweep, judge, owner_label),
-        possible={ONE_NODE: len(failures)},
-        start=start,
-        lacks_nodes=True,
-    )
-    return _with_damages(survival, search.sweep, search.damages(failures))
-
-
 def _describe_baseline(sweep: FailureSweep, judge: Judge, owner_label: str) -> Survival:
     """Return a result without failures that describes the cluster and what is down in it already."""
     case, state, baseline = sweep.start.case, sweep.start.state, sweep.baseline
@@ -387,6 +361,7 @@ def _describe_baseline(sweep: FailureSweep, judge: Judge, owner_label: str) -> S
         matrix=SURVIVAL.build(()),
         asked={},
         possible={},
+        start=sweep.start,
         beginning=summary,
         failing_before=FAILING_BEFORE.build(
             FailingBeforeRow(service=name, why=why, owner=owners.get((SERVICE, name), ""))
@@ -398,7 +373,6 @@ def _describe_baseline(sweep: FailureSweep, judge: Judge, owner_label: str) -> S
         | {host.object.name: host.downtime_s or math.inf for host in hosts},
         anyway=tuple(dict.fromkeys(outage.name for outage in outages if outage.intervals[-1].from_s > sweep.begin_s)),
         services={name: name not in unstable for name in sorted(scored_services(baseline, namespace))},
-        domains=tuple(domain.name for domain in case.model.failure_domains),
         groups=tuple(name for name in groups if is_in_scope(namespace, GROUP, name, case.model)),
         namespace=namespace,
         usage=usage_coverage(state, case.model.usage, case.model.host_usage),
@@ -412,11 +386,10 @@ def _describe_baseline(sweep: FailureSweep, judge: Judge, owner_label: str) -> S
 def _with_restart_checks(survival: Survival, sweep: FailureSweep) -> Survival:
     """Return *survival* with the pods that could not be recreated."""
     case, state, namespace = sweep.start.case, sweep.start.state, survival.namespace
-    restarts = sweep.restarts
     return replace(
         survival,
-        never_replaced=find_irreplaceable_workloads(case, state, restarts, namespace),
-        not_restartable=build_not_restartable_table(case, state, restarts, namespace),
+        never_replaced=find_irreplaceable_workloads(case, state, sweep.restarts, namespace),
+        not_restartable=build_not_restartable_table(case, state, sweep.restarts, namespace),
     )
 
 
@@ -481,7 +454,6 @@ def _with_damages(survival: Survival, sweep: FailureSweep, damages: Sequence[Dam
     kinds = list(survival.possible)
     by_rank = sorted(damages, key=lambda damage: (kinds.index(damage.kind), ranks[damage.failure]))
     has_outage = any(damage.causes for damage in damages)
-    assert survival.beginning is not None
     summary = survival.beginning.with_dependencies(sweep.baseline.graph, has_outage=has_outage)
     failed_nodes = {node for damage in damages for node in damage.failure.nodes}
     summary = summary.with_external_controllers(sweep.start.state, workloads_on_nodes(sweep.start.state, failed_nodes))
@@ -581,3 +553,36 @@ def _describe_label_gap(state: ClusterState, kind: FailureKind, key: str) -> str
         verb = "stays" if unlabelled == 1 else "stay"
         return f"{counted(unlabelled, 'node')} without the label {key} {verb} up in every {noun} failure"
     return ""
+
+
+def with_assessment(survival: Survival) -> Survival:
+    """Return *survival* with the judgement of its damages, and without the gaps that the suite accepts."""
+    failures = tuple(_judge_failures(survival))
+    assessment = Assessment(survival.judge, failures, survival.namespace, lucky=survival.assessment.lucky)
+    assessment, summary = assessment.with_gaps(with_process_gap(survival.beginning, assessment.unsettled))
+    return replace(survival, assessment=assessment, beginning=summary)
+
+
+def _judge_failures(survival: Survival) -> Iterator[JudgedFailure]:
+    judge, graph, node = survival.judge, survival.judge.classifier.graph, Disruption.NODE
+    if survival.down_now:
+        yield JudgedFailure("", node, judge.judge(survival.down_now.values(), node))
+    if targeted := tuple(item for item in judge.judge(survival.workloads_down_now, node) if item.target):
+        yield JudgedFailure("", node, targeted)
+    unseen_backends = judge.judge(find_unseen_backends(judge.classifier, survival.namespace), node)
+    if targeted := tuple(item for item in unseen_backends if item.target):
+        yield JudgedFailure("", node, targeted)
+    for name in survival.without_pods if judge.suite.relaxes else ():
+        # Its pods may be outside the input, but a workload of the same name suggests a wrong selector.
+        if graph.workloads_named(name) and not graph.backends.get(service_vertex(name)):
+            unknown = Impact(object_ref(name, SERVICE), Effect.UNKNOWN_PLACEMENT, Reason(ReasonCode.SELECTS_NO_POD))
+            yield JudgedFailure("", node, judge.judge([unknown], node))
+    if survival.has_one_node or survival.lacks_nodes or ONE_NODE not in survival.possible:
+        yield JudgedFailure("node failures, which are not simulated", node, (), is_incomplete=True)
+    yield from judge_damages(judge, survival.damages)
+    yield from judge_disks(judge, survival.namespace)
+    yield from judge_orders(judge, survival.at_risk, survival.uncompared)
+    if judge.suite.asks_about(Disruption.ZONE) and ZONES not in survival.possible:
+        yield JudgedFailure("zone failures, which need nodes in several zones", Disruption.ZONE, (), is_incomplete=True)
+    if survival.drains:
+        yield survival.drains

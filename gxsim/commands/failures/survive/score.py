@@ -97,6 +97,9 @@ class Score:
         return next((row.failures for row in self.total.records()), 0)
 
 
+TOO_LARGE = Score(why_none="the cluster is too large to compute it by default", is_too_large=True)
+
+
 def compute_score(
     start: SimulationStart,
     namespace: str = "",
@@ -116,14 +119,14 @@ def compute_score(
     if not state.nodes:
         return Score(why_none="the input has no node")
     if budget and not budget.can_afford(len(COMPONENT_FAILURES) * estimate_work(state)):
-        return _too_large()
+        return TOO_LARGE
     runs = FailureRuns(start, namespace, before, known=known)
     if not runs.services:
         return Score(
             why_none="no Service has long-running pods in the input", not_judged=tuple(sorted(runs.excluded_services))
         )
     if budget and not runs.fits_in(budget):
-        return _too_large()
+        return TOO_LARGE
     blocked = () if before else IngressPaths(start.case, state).blocked.values()
     relevant = tuple(path for path in blocked if path.service in runs.working)
     return replace(_build_score(runs, runs.evaluate()), closed=relevant)
@@ -133,10 +136,6 @@ def format_score(percent: float) -> str:
     """Format *percent* rounded down, as ``87.5%``, with more digits near 100, as in ``99.96%``."""
     digits = 1 + sum(100 - 10.0**-power < percent < 100 for power in range(4))
     return f"{int(round(percent * 10**digits, 6)) / 10**digits:.{digits}f}%"
-
-
-def _too_large() -> Score:
-    return Score(why_none="the cluster is too large to compute it by default", is_too_large=True)
 
 
 def _build_score(runs: FailureRuns, impacts: Sequence[ServiceImpact]) -> Score:

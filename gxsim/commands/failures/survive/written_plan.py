@@ -1,11 +1,11 @@
 """Write the patches at the source, and ask ``survive`` again about exactly those, and about the whole plan."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 
 from gxsim.analysis.advice.standing import summarise_standing
 from gxsim.analysis.advice.whole_plan import Standings, WholePlan
-from gxsim.analysis.base.arguments import parse_seconds
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.edits.at_source import SourceChange, WorkloadEdit, is_deployed, write_at_source
 from gxsim.analysis.edits.revisions import apply_changes
@@ -14,16 +14,30 @@ from gxsim.analysis.remediation.fixes import Shorthand, list_fix_changes
 from gxsim.analysis.remediation.outcomes import count_affordable_nodes
 from gxsim.analysis.remediation.plan import Decision, MeasuredTrial, PatchPlan, WorkloadFixes
 from gxsim.analysis.remediation.remedy import Remedy
+from gxsim.analysis.targets import quorum_warnings
 from gxsim.analysis.targets.assessment import Assessment
+from gxsim.analysis.targets.judge import Judgement, Status, can_be_accepted
+from gxsim.analysis.targets.proposals import (
+    OpenFinding,
+    choose_last_day,
+    explain_cause,
+    list_acceptable_gaps,
+    propose_exceptions,
+)
+from gxsim.analysis.targets.root_causes import JudgedFailure
 from gxsim.analysis.targets.suite import Suite
-from gxsim.commands.failures.survive.assess import HORIZON_S, AssessOptions, assess, create_sweep
-from gxsim.commands.failures.survive.proposed_exceptions import Rerun, propose_for_plan
+from gxsim.analysis.targets.unseen import NO_ENDPOINT
+from gxsim.commands.failures.survive.assess import AssessOptions, assess, create_sweep, with_assessment
 from gxsim.commands.failures.survive.result import Survival
 from gxsim.loader.case import Case
 from gxsim.loader.scenario.targets import ObjectTarget
-from gxsim.model.spec.suite import Accepted
+from gxsim.model.spec.suite import Accepted, Disruption
+from gxsim.simulation.dependencies.graph import Vertex
 
 OTHER_SEEDS = 2  # placements of the same manifests for which the exceptions must hold too
+Rerun = Callable[[Suite], Survival]  # asks ``survive`` about one placement under a suite
+MAX_ROUNDS = 3  # each can only add the failures that the last one left unsimulated
+JITTER_S = 10.0  # the default period of a probe, by which a replacement pod may become Ready later
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -61,12 +75,12 @@ class WrittenPlan:
         return tuple(step for step, edit in pairs if edit.lacks_source and step.target not in counted)
 
 
-def write_plan(result: Survival, *, horizon_s: float | str = HORIZON_S, most: int = 0) -> WrittenPlan:
-    """Write the plan of *result*, in memory. The options are those with which ``survive`` gave it."""
+def write_plan(result: Survival, *, most: int = 0) -> WrittenPlan:
+    """Write the plan of *result*, in memory. *most* is the argument with which ``survive`` gave it."""
     assert result.planning is not None
     full = result.planning.planned.patches
     change = write_at_source(full.case, full.patches, full)
-    options, suite = _repeat_options(result, horizon_s, most), result.judge.suite
+    options, suite = _repeat_options(result, most), result.judge.suite
     measured = _find_measured_trial(full, change)
     nodes = [fix for fix in full.fixes if fix.target.kind == "Node"]
     unwritten = [step for step, edit in _pair(full, change) if not (edit.places or edit.is_harmful)]
@@ -107,25 +121,22 @@ def write_plan(result: Survival, *, horizon_s: float | str = HORIZON_S, most: in
     )
 
 
-def compare_plan(result: Survival, *, horizon_s: float | str = HORIZON_S, most: int = 0) -> WholePlan:
-    """Return the whole plan of *result* without writing anything. The options are as for ``write_plan``."""
+def compare_plan(result: Survival, *, most: int = 0) -> WholePlan:
+    """Return the whole plan of *result* without writing anything. *most* is as for ``write_plan``."""
     assert result.planning is not None
-    patches, options, suite = (
-        result.planning.planned.patches,
-        _repeat_options(result, horizon_s, most),
-        result.judge.suite,
-    )
+    patches = result.planning.planned.patches
+    options, suite = _repeat_options(result, most), result.judge.suite
     patched = result
     if patches.fixes:
         patched = _prepare_rerun(patches.case, patches.fixes, suite, options, patches.measured)(suite)
     return _compare_whole_plan(result, patched, options)[0]
 
 
-def _repeat_options(result: Survival, horizon_s: float | str, most: int) -> AssessOptions:
+def _repeat_options(result: Survival, most: int) -> AssessOptions:
     return AssessOptions(
         label=result.region_label,
         with_zones=True,
-        horizon_s=parse_seconds("horizon_s", horizon_s),
+        horizon_s=result.horizon_s,
         duration_s=result.duration_s,
         most=most,
         namespace=result.namespace,
@@ -195,7 +206,82 @@ def _as_written(plan: PatchPlan, change: SourceChange) -> PatchPlan:
 
 def _list_other_seeds(first: Survival, case: Case) -> list[Case]:
     """Return *case* with other placements, if the seed places the pods and the work budget covers all nodes."""
-    assert first.start is not None
     if is_deployed(case) or count_affordable_nodes(first.start) < len(first.nodes):
         return []
     return [case.with_seed(case.scenario.seed + offset) for offset in range(1, 1 + OTHER_SEEDS)]
+
+
+def propose_for_plan(reruns: Sequence[Rerun], suite: Suite, plan: PatchPlan) -> tuple[tuple[Accepted, ...], Verdict]:
+    """Return the exceptions that accept all that is open in *reruns*, and the verdict of the first with them.
+
+    The reruns differ only in their seed. The decisions of *plan* give the reasons. ``survive`` searches further once
+    exceptions accept its first errors, so the proposal is tried, and extended by what that shows.
+    """
+    results = [rerun(suite.awaiting_exceptions()) for rerun in reruns]
+    exceptions, verdict = tuple[Accepted, ...](), results[0].verdict
+    for _ in range(MAX_ROUNDS):
+        if (proposed := _propose(results, plan)) == exceptions:
+            break
+        exceptions = proposed
+        trials = [rerun(suite.with_exceptions(exceptions)) for rerun in reruns]
+        verdict = trials[0].verdict
+        if all(trial.verdict is Verdict.OK for trial in trials):
+            break
+        results = [_with_failures_of(result, trial) for result, trial in zip(results, trials, strict=True)]
+    return exceptions, verdict
+
+
+def _with_failures_of(result: Survival, trial: Survival) -> Survival:
+    """Return *result* with the runs of *trial*, which are judged without the exceptions of that trial."""
+    runs = replace(result, damages=trial.damages, at_risk=trial.at_risk, uncompared=trial.uncompared)
+    return with_assessment(replace(runs, beginning=trial.beginning))
+
+
+def _propose(results: Sequence[Survival], plan: PatchPlan) -> tuple[Accepted, ...]:
+    """Return the exceptions for *results*. Those for zones come last, since few gates need them."""
+    failures = list[JudgedFailure]()
+    for result in results:
+        for failure in result.assessment.failures:
+            failures.append(failure._replace(judgements=tuple(filter(result.assessment.counts, failure.judgements))))
+        failures += result.area_warnings
+    reasons = {}
+    for luck in results[0].assessment.lucky:
+        failures.append(JudgedFailure("", luck.failure, luck.missed))
+        reasons[luck.subject.key] = "its HPA may leave one pod" if luck.hpa else "no hard rule keeps its pods apart"
+    for decision in plan.decisions:
+        if decision.cause:
+            subject = decision.object
+            services = results[0].judge.classifier.graph.services_selecting(
+                Vertex(subject.kind, subject.namespace, subject.name)
+            )
+            reasons |= dict.fromkeys([decision.name, *(service.key for service in services)], decision.cause)
+    exceptions = propose_exceptions(
+        results[0].judge,
+        failures,
+        [finding for result in results for finding in _list_findings(result)],
+        last_day=choose_last_day(),
+        is_open=_is_open,
+        explain=partial(explain_cause, reasons=reasons),
+    )
+    return tuple(sorted(exceptions, key=lambda exception: exception.failure == Disruption.ZONE))
+
+
+def _is_open(judgement: Judgement) -> bool:
+    """Return True if *judgement* keeps the answer from being OK, or would with slightly other timing."""
+    if judgement.status is Status.MET and judgement.target and judgement.downtime_s:
+        return not judgement.target.allows(judgement.downtime_s + JITTER_S)
+    return judgement.verdict is not Verdict.OK or can_be_accepted(judgement)
+
+
+def _list_findings(result: Survival) -> Iterator[OpenFinding]:
+    """Yield whatever else stands between *result* and OK."""
+    for warning in result.quorum_warnings:
+        yield OpenFinding(warning.name, quorum_warnings.RULE, "one zone or domain holds its quorum", Disruption.ZONE)
+    yield from (OpenFinding(name, NO_ENDPOINT, "it selects no pod of the input") for name in result.without_pods)
+    yield from (OpenFinding(name, "restart", str(result.never_replaced[name])) for name in result.cannot_restart)
+    for backend in result.assessment.absent_backends:
+        yield OpenFinding(backend.service, NO_ENDPOINT, "it is not in the input, and has to be checked separately")
+    for workload in (outcome.workload for outcome in result.assessment.unseen if outcome.status is Status.UNDECIDED):
+        if workload.is_preview:
+            yield OpenFinding(str(workload.ref), workload.reason.value, "it deploys previews of open pull requests")
+    yield from list_acceptable_gaps(result.assessment.gaps)

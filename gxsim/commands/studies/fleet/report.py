@@ -7,7 +7,7 @@ from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.damage import ONE_NODE, REGIONS, ZONES, EvaluationMethod
 from gxsim.commands.failures.survive.report.score import score_notes
 from gxsim.commands.failures.survive.report.screen import ABOUT_SURVIVAL, survive_headline
-from gxsim.commands.failures.survive.report.table import area_noun, describe_impact, short_names
+from gxsim.commands.failures.survive.report.table import area_noun, describe_impact
 from gxsim.commands.failures.survive.score import format_score
 from gxsim.commands.studies.fleet.fleet import CLUSTERS, Fleet, FleetClusterRow, FleetMember
 from gxsim.report.common.answer import Answer, with_prefix
@@ -16,6 +16,7 @@ from gxsim.report.common.caveats import describe_notes, input_gaps
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.gaps import describe_gap
 from gxsim.report.common.unknown import AT_LEAST, UNKNOWN_CELL
+from gxsim.report.failures.impacts import ShortNames
 from gxsim.report.text.formatting import DAY_S, counted, duration, listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.report.text.short_names import list_whole_names
@@ -129,7 +130,7 @@ def _worst_impact(member: FleetMember, width: int) -> Cell:
     if len(survival.nodes) == 1:
         return Cell("everything (single node)", "bad")
     if survival.single_points() and not survival.down_before:
-        return Cell(describe_impact(survival.single_points()[0], short_names(survival), width), "bad")
+        return Cell(describe_impact(survival.single_points()[0], ShortNames(survival.start.state), width), "bad")
     if down := [*survival.down_before, *member.row.failing_before]:
         return Cell(label + list_whole_names(down, width - len(label)), "bad")
     if inconclusive := survival.count(ONE_NODE, EvaluationMethod.INCONCLUSIVE):

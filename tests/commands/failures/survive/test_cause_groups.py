@@ -6,6 +6,7 @@ import pytest
 from typer.testing import CliRunner
 
 import gxsim
+from gxsim.analysis.remediation.chooser import RemedyChooser
 from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.cli import app
 from gxsim.commands.failures.survive.report.user_outages import list_harm_bars
@@ -24,6 +25,10 @@ DENY_ALL = b.resource("NetworkPolicy", "shop/deny", spec={"podSelector": {}, "po
 
 def survive(objects, **options):
     return gxsim.survive([*NODES, *objects], sizes=1, zones=False, score=False, **options)
+
+
+def list_groups(result):
+    return result.tables["cause_groups"].records()
 
 
 def single(name, **fields):
@@ -67,10 +72,10 @@ def test_the_mitigation_follows_from_the_cause(objects, target, expected):
 def test_a_workload_that_may_not_run_twice_gets_no_replica():
     deployment, service = single("mailer")
     deployment["spec"]["strategy"] = {"type": "Recreate"}
-    groups = survive([deployment, service, *single("web")]).cause_groups
-    assert {group.first.object.name: group.mitigation for group in groups} == {
-        "mailer": Remedy.SINGLE_INSTANCE,
-        "web": Remedy.REPLICA_IF_STATELESS,
+    groups = list_groups(survive([deployment, service, *single("web")]))
+    assert {group.objects[0]: group.mitigation for group in groups} == {
+        "shop/mailer": Remedy.SINGLE_INSTANCE.label,
+        "shop/web": Remedy.REPLICA_IF_STATELESS.label,
     }
 
 
@@ -80,15 +85,15 @@ def test_replicas_on_one_node_are_one_cause_whatever_their_number():
     for name, nodes in {"cart": "aa", "search": "aaa"}.items():
         objects += [*b.running(b.deployment(f"shop/{name}"), nodes), b.service(f"shop/{name}")]
     result = gxsim.survive(b.snapshot(*NODES, *objects), sizes=1, zones=False, score=False)
-    assert [len(group.causes) for group in result.cause_groups] == [2]
+    assert [len(group.objects) for group in list_groups(result)] == [2]
 
 
 @pytest.mark.slow
 def test_only_a_planned_fix_is_a_patch():
     objects = [*single("db", build=b.stateful_set), *single("web"), *single("proxy", image="traefik:v3")]
     result = survive(objects, max_downtime="2m")
-    _, stateless = result.cause_groups
-    assert stateless.mitigations == (Remedy.REPLICA, Remedy.FASTER_EVICTION)
+    _, stateless = list_groups(result)
+    assert stateless.mitigations == (Remedy.REPLICA.label, Remedy.FASTER_EVICTION.label)
     assert {step.target.name for step in result.plan.steps} == {"web", "proxy"}
 
 
@@ -162,20 +167,20 @@ def test_a_client_in_a_screened_failure_does_not_get_the_remedy_of_its_database(
     ]
     objects += (part for name in ("mail", "cart") for part in single(name, nodeSelector={b.HOSTNAME: "c"}))
     result = survive(objects, most=1, advise=False)
-    remedies = {cause.object.name: group.mitigation for group in result.cause_groups for cause in group.causes}
-    assert (remedies["db"], remedies["web"]) == (Remedy.FAILOVER, Remedy.UNKNOWN)
+    remedies = {name: group.mitigation for group in list_groups(result) for name in group.objects}
+    assert (remedies["shop/db"], remedies["shop/web"]) == (Remedy.FAILOVER.label, Remedy.UNKNOWN.label)
 
 
 @pytest.mark.slow
 def test_gx_has_six_remedies():
     result = gxsim.survive("gx", suite="gx/suite", sizes=1, score=False, advise=False)
-    assert [group.mitigation for group in result.cause_groups] == [
-        Remedy.OFF_DISK_BACKUP,
-        Remedy.FAILOVER,
-        Remedy.DNS_HEALTH_CHECKS,
-        Remedy.OTHER_MEMBERS,
-        Remedy.WORKLOAD_EDIT,
-        Remedy.CAPACITY,
+    assert [group.mitigation for group in list_groups(result)] == [
+        Remedy.OFF_DISK_BACKUP.label,
+        Remedy.FAILOVER.label,
+        Remedy.DNS_HEALTH_CHECKS.label,
+        Remedy.OTHER_MEMBERS.label,
+        Remedy.WORKLOAD_EDIT.label,
+        Remedy.CAPACITY.label,
     ]
     assert_fits_screen(screen(result))
 
@@ -185,9 +190,10 @@ def test_the_worst_cause_leads_the_fixes_even_without_a_search():
     *_, model = with_users()
     pinned = single("web", build=b.stateful_set, nodeSelector={b.HOSTNAME: "a"})
     result = survive([*pinned, model], advise=False)
-    worst, *others = result.cause_groups
-    assert (worst.mitigation, others[0].mitigation) == (Remedy.FAILOVER, Remedy.DNS_HEALTH_CHECKS)
-    assert worst.choices[0].proposal.action in fix_of(render(result).risks[0])
+    worst, *others = list_groups(result)
+    assert (worst.mitigation, others[0].mitigation) == (Remedy.FAILOVER.label, Remedy.DNS_HEALTH_CHECKS.label)
+    choice = RemedyChooser(result.judge).choose(result.assessment.open_causes[0])
+    assert choice.proposal.action in fix_of(render(result).risks[0])
 
 
 @pytest.mark.slow

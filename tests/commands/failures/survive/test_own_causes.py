@@ -39,4 +39,4 @@ def test_an_add_on_is_changed_at_the_provider(tmp_path):
     labels = {"addonmanager.kubernetes.io/mode": "Reconcile"}
     objects = [*NODES, k8s.deployment("shop/agent", 1, metadata={"labels": labels}), k8s.service("shop/agent")]
     result = gxsim.survive(k8s.write_yaml(tmp_path / "cluster.yaml", objects), advise=False)
-    assert [group.mitigation for group in result.cause_groups] == [Remedy.THROUGH_PROVIDER]
+    assert [*result.tables["cause_groups"].columns["mitigation"]] == [Remedy.THROUGH_PROVIDER.label]

@@ -35,6 +35,10 @@ def scored(path: str, namespace: str = "") -> Score:
     return compute_score(SimulationStart(resolve_case(path)), namespace)
 
 
+def count_full_runs(runs: FailureRuns) -> int:
+    return len(runs.failures) - len(runs._shortcut_impacts)
+
+
 def by_service(score: Score, column: str) -> dict[str, Any]:
     return {row["service"].partition("/")[2]: row[column] for row in score.services.rows()}
 
@@ -88,7 +92,7 @@ def test_shared_short_runs_stop_what_a_whole_run_of_each_failure_stops(tmp_path:
     objects[0]["spec"]["template"]["spec"]["containers"][0]["readinessProbe"] = {"httpGet": {"port": 80}}
     runs = FailureRuns(SimulationStart(resolve_case(written(tmp_path, objects, nodes="ab"))))
     assert runs.evaluate() == [simulate_impact(runs.sweep, failure, runs.working) for failure in runs.failures]
-    assert runs.full_run_count == 6 + 2 * (kind == "ready")
+    assert count_full_runs(runs) == 6 + 2 * (kind == "ready")
 
 
 @pytest.mark.slow
@@ -146,7 +150,7 @@ def test_after_a_change_only_what_reaches_it_is_played_again(tmp_path: Path, wor
     case = resolve_case(written(tmp_path, objects, nodes="ab"))
     changed = SimulationStart(apply_changes(case, {"changes": f"replica={workload}"}))
     runs = FailureRuns(changed, before=compute_score(SimulationStart(case)).cache)
-    assert (runs.evaluate(), runs.full_run_count) == (FailureRuns(changed).evaluate(), whole_runs)
+    assert (runs.evaluate(), count_full_runs(runs)) == (FailureRuns(changed).evaluate(), whole_runs)
 
 
 @pytest.mark.slow

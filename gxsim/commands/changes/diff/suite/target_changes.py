@@ -293,7 +293,6 @@ class TargetComparison:
     def _view(self) -> ClusterView:
         """The new side, placed as it was assessed."""
         assert self._new.survival is not None
-        assert self._new.survival.start is not None
         start = self._new.survival.start
         return ClusterView(Placed(case=start.case, state=start.state, framework=start.create_scheduler(start.state)))
 

@@ -1,11 +1,7 @@
 """The nodes after a failure."""
 
-from typing import TYPE_CHECKING
-
 from gxsim.report.capacity.node_contents import BACK, LOST, Contents, collect_contents
-
-if TYPE_CHECKING:
-    from gxsim.commands.failures.lose.result import LossAnswer
+lazy from gxsim.commands.failures.lose.result import LossAnswer
 
 
 def contents_after(answer: LossAnswer) -> Contents:

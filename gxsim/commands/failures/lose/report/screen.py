@@ -487,6 +487,7 @@ def _grid(name: str, title: str, titles: Sequence[str], rows: Iterable[Sequence[
 
 
 def _detail_grids(result: LossAnswer) -> list[Grid]:
+    job_legend = f"Simulated until {time_of_day(result.played_s, result.case.scenario.clock_s)} UTC."
     return [
         _grid(
             "services",
@@ -497,7 +498,7 @@ def _detail_grids(result: LossAnswer) -> list[Grid]:
         *moves_grids(MOVES.build(_list_moves(result)), "pods"),
         _grid("volumes", "Data on the failed nodes", ("Owner", "Storage", "Effect"), _data_rows(result)),
         _grid("timeline", "Timeline", ("Time since the failure", "Event"), _timeline_rows(result)),
-        _grid("jobs", "Jobs", ("Job", "Effect"), _job_rows(result), _job_legend(result)),
+        _grid("jobs", "Jobs", ("Job", "Effect"), _job_rows(result), job_legend),
         _grid(
             "returns",
             "Recovery order",
@@ -611,10 +612,6 @@ def _job_rows(result: LossAnswer) -> Iterator[tuple[str, str]]:
         yield cron_job.cron_job, f"{counts}; up to {duration(cron_job.without_success_s)} without a success"
     for job in (item for item in result.jobs.records() if (item.cron_job or item.job) in result.hurt_jobs):
         yield job.job, "; ".join(filter(None, [job.outcome, brief_text(job.why)]))
-
-
-def _job_legend(result: LossAnswer) -> str:
-    return f"Simulated until {time_of_day(result.played_s, result.case.scenario.clock_s)} UTC."
 
 
 def _range_rows(result: LossAnswer) -> Iterator[tuple[str, ...]]:

@@ -127,7 +127,7 @@ def _find_zones(survival: Survival) -> tuple[str, dict[str, str]]:
     zone_of = {
         node: damage.failure.name for damage in survival.damages if damage.kind == ZONES for node in damage.nodes
     }
-    if not zone_of and survival.start:
+    if not zone_of:
         nodes = survival.start.state.nodes
         zone_of = {node.name: node.labels[key] for node in nodes for key in LABELS["Zone"] if key in node.labels}
     if zone_of:

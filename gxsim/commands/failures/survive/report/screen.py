@@ -286,7 +286,6 @@ def _lesser_finding(result: Survival) -> str:
 
 
 def _overload_headline(result: Survival) -> str:
-    assert result.start is not None
     damages = result.overloading()
     overloads = [impact for damage in damages for impact in damage.overloads]
     if already := [impact for impact in overloads if impact.payload_as(Overloaded).was_overloaded]:
@@ -370,7 +369,7 @@ def _list_lesser_findings(result: Survival) -> Iterator[str]:
         yield from detection_facts(damage for damage in result.damages if damage.kind == ONE_NODE)
     if not has_assumed_nodes(result.beginning):
         yield from _unsafe_pairs(result)
-    planned = result.beginning.services_with(ServiceStatus.PLANNED) if result.beginning else []
+    planned = result.beginning.services_with(ServiceStatus.PLANNED)
     without_pods = [
         row.service for row in result.failing_before.records() if row.service not in (*planned, *result.down_now)
     ]
@@ -399,7 +398,7 @@ def _list_checked(result: Survival, risks: Sequence[Risk]) -> Iterator[str]:
 def _describe_harmless_nodes(result: Survival) -> Iterator[str]:
     """Yield a sentence on which nodes of a snapshot can fail. Where gxsim has placed the pods, that is arbitrary."""
     summary = result.beginning
-    is_snapshot = summary is not None and summary.running > 0 and not summary.keeps_simulated_nodes
+    is_snapshot = summary.running > 0 and not summary.keeps_simulated_nodes
     if not is_snapshot or result.lacks_nodes or result.has_one_node:
         return
     short_names = find_short_names(result.judge.classifier.state)
@@ -508,7 +507,7 @@ def _list_unchecked(result: Survival) -> Iterator[str]:
 def _find_assumption(result: Survival) -> Assumption | None:
     """Return the assumed usage or rate behind the worst overload, if there is one."""
     for cause in result.assessment.open_causes:
-        if result.beginning and isinstance(cause.lead.impact.payload, Overloaded):
+        if isinstance(cause.lead.impact.payload, Overloaded):
             return result.beginning.assumed.find_for_shortage(cause.lead.impact.payload.overload.cause)
     return None
 

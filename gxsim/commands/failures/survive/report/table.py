@@ -17,7 +17,7 @@ from gxsim.analysis.outage.damage import (
 )
 from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.utilisation.meter import has_load
-from gxsim.commands.failures.lose.report.table import impact_rows
+from gxsim.commands.failures.lose.report.table import LossWording
 from gxsim.commands.failures.survive.report.root_causes import root_causes_grid
 from gxsim.commands.failures.survive.result import REGION, ZONE_LABELS, Survival, SurvivalRow
 from gxsim.report.common.costly_details import omit_detail
@@ -35,7 +35,6 @@ from gxsim.simulation.dependencies.propagation import FAILS, STATES
 from gxsim.simulation.reasons.causes import format_cause
 from gxsim.util.sentences import Option, Sentence
 
-LOADS = ("requests", "limits", "usage")
 MAX_EXPLAINED = 12  # the worst failures, which are simulated again for their causes
 TABLE_WIDTH = 82  # what the column "Stay down" and the gaps leave of 100
 MIN_IMPACT_WIDTH = 24
@@ -69,12 +68,6 @@ def main_grid(result: Survival) -> Grid:
 
 def _is_listed(damage: Damage) -> bool:
     return not all(impact.is_background for impact in damage.impacts)
-
-
-def short_names(result: Survival) -> ShortNames:
-    """Return the names that identify the objects of the cluster most briefly."""
-    assert result.start is not None
-    return ShortNames(result.start.state)
 
 
 def describe_impact(damage: Damage, short_name: ShortNames, width: int) -> str:
@@ -133,7 +126,7 @@ def _damage_grid(result: Survival, title: str, damages: Sequence[Damage], legend
     if result.owner_label:
         columns.append(Heading("Owners", keep_if_constant=True))
         width -= MAX_OWNERS_WIDTH + 2
-    rows, short_name = [], short_names(result)
+    rows, short_name = [], ShortNames(result.start.state)
     for name, count, damage in zip(names, counts, damages, strict=True):
         permanent = sum(outage.is_permanent for outage in _named_outages(damage))
         cells: list[str | Cell] = [
@@ -158,7 +151,7 @@ def detail_grids(result: Survival, *, with_causes: bool = True) -> Iterator[Grid
     yield _damage_grid(result, "Failure of two nodes", result.harmful_pairs(), legend)
     for kind in AREAS:
         yield _damage_grid(result, f"Failure of a {area_noun(result, kind)}", result.harmful(kind))
-    if result.cause_groups or len(result.assessment.lucky_applications) > 1:
+    if result.assessment.open_causes or len(result.assessment.lucky_applications) > 1:
         yield root_causes_grid(result.assessment, owners, may_merge=False)
     yield exceptions_grid(result.assessment)
     if any(cause.dependants for cause in result.root_causes):
@@ -201,8 +194,9 @@ def _explain_outages(result: Survival, damage: Damage) -> dict[tuple[str, str], 
     """Return what ``lose`` says about each outage of *damage*, by kind and name. That takes another run."""
     if not (damage.down and damage.method == EvaluationMethod.SIMULATED):
         return {}
-    rows = [item for item in impact_rows(result.explain(damage)) if item.impact.is_down]
-    return {(item.impact.vertex.kind, item.impact.vertex.key): item.why for item in rows}
+    wording = LossWording(result.explain(damage))
+    outages = (impact for impact in wording.impacts if impact.is_down)
+    return {(outage.vertex.kind, outage.vertex.key): wording.describe(outage).why for outage in outages}
 
 
 def _causes_grid(result: Survival) -> Grid:
@@ -264,7 +258,7 @@ def _load_cell(share: float | None, tone: Tone, *, is_partial: bool = False) -> 
 def coverage_caveats(result: Survival) -> list[str]:
     """Say which failures were skipped or only screened on the graph, and for how many the downtimes are estimated."""
     nouns, parts, inconclusive = {ONE_NODE: "nodes", TWO_NODES: "pairs"}, [], 0
-    has_demand = result.start is not None and has_load(result.start.case.model, result.start.state)
+    has_demand = has_load(result.start.case.model, result.start.state)
     for kind, simulated in result.asked.items():
         possible, evaluated = result.possible[kind], result.count(kind, *EvaluationMethod)
         if evaluated and simulated < possible:
@@ -277,11 +271,8 @@ def coverage_caveats(result: Survival) -> list[str]:
     if result.verdict.is_error:  # no pair could change that
         skips_pairs = False
     if not parts:
-        return (
-            [Sentence("Skipped node pairs, which could cause outages too.", HOW_TO_SIMULATE_MORE)]
-            if skips_pairs
-            else []
-        )
+        skipped = Sentence("Skipped node pairs, which could cause outages too.", HOW_TO_SIMULATE_MORE)
+        return [skipped] if skips_pairs else []
     rest = [f"{inconclusive} are inconclusive"] if inconclusive else []
     if estimated := result.count(ONE_NODE, EvaluationMethod.ESTIMATED):
         rest.insert(0, f"estimated the downtimes for {counted(estimated, 'node')}")

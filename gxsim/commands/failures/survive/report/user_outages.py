@@ -43,7 +43,7 @@ def list_harm_bars(result: Survival, planned: Assessment | None = None) -> list[
             continue
         text = describe_user_harms(outage.harms, max_length=MAX_BAR_TEXT_LENGTH)
         alike.setdefault((text, outage.failure.kind, outage.is_disk_loss), []).append(outage)
-    assumption = result.beginning.assumed.requests if result.beginning else None
+    assumption = result.beginning.assumed.requests
     for_users, for_data = list[HarmBar](), list[HarmBar]()
     for (text, _, _), (first, *others) in alike.items():
         harm, label = first.harms[0], ""
@@ -59,7 +59,7 @@ def list_harm_bars(result: Survival, planned: Assessment | None = None) -> list[
     return [*for_users[:MAX_USER_BARS], *for_data[:MAX_DATA_BARS]]
 
 
-def _name_event(outage: UserOutage, result: Survival, others: Sequence[UserOutage] = ()) -> str:
+def _name_event(outage: UserOutage, result: Survival, others: Sequence[UserOutage]) -> str:
     """Name the failure, and *others* of its kind, as the subject of a sentence. Assumed nodes are not named."""
     failure = outage.failure
     if failure.kind is Disruption.DRAIN:

@@ -3,8 +3,7 @@
 import pytest
 
 import gxsim
-from gxsim.commands.failures.survive.report.page import application_rows, survive_files
-from gxsim.commands.failures.survive.report.page_plan import list_step_rows, refer_to_steps
+from gxsim.commands.failures.survive.report.page import application_rows, list_step_rows, refer_to_steps, survive_files
 from gxsim.commands.failures.survive.written_plan import write_plan
 from gxsim.commands.report.render import render
 from tests.support import builders as b
