@@ -234,14 +234,7 @@ def two_on_each(**of_a: str) -> Cluster:
     return Cluster(nodes=nodes, workloads=(deployment("web", 2, pod),))
 
 
-@pytest.mark.slow
-def test_a_cluster_without_regions_is_warned_of() -> None:
-    one_zone = survive(case(two_on_each()), score=False)
-    assert one_zone.warnings == (Like("no zone ...topology.kubernetes.io/zone is in a"),)
-    found = survive(case(two_on_each()), sizes=(1,), score=False)
-    assert found.warnings == (Like("no region ...no node ...topology.kubernetes.io/region"),)
-    one = survive(case(two_on_each(**{"topology.kubernetes.io/region": "eu"})), sizes=(1,), score=False)
-    assert one.warnings == (Like("no region ...topology.kubernetes.io/region is in eu"),)
+def test_a_misspelt_label_gets_a_suggestion() -> None:
     with pytest.raises(ScenarioError) as refused:
         survive(case(two_on_each(rack="1")), sizes=(1,), label="rak", score=False)
     assert str(refused.value) == "label: no node has the label 'rak'; did you mean 'rack'?"

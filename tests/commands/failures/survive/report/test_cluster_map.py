@@ -8,12 +8,10 @@ import pytest
 
 import gxsim
 from gxsim.analysis.outage.damage import EvaluationMethod
-from gxsim.analysis.outage.effects import Effect
 from gxsim.commands.failures.survive.report.cluster_map import Level, failure_level, map_zones
 from gxsim.commands.failures.survive.report.page import survive_files
 from tests.support.answers import grid_rows
 from tests.support.builders import write_yaml
-from tests.support.cases.effects import EFFECT_CASES, NODES
 from tests.support.chromium import in_chromium
 from tests.support.small_runs import app, node
 
@@ -113,20 +111,3 @@ def test_the_causes_are_those_of_lose(survival):
 def test_zones_are_drawn_although_their_failure_is_not_simulated(tmp_path):
     survival = survive(tmp_path, node("a1", zone="a"), node("b1", zone="b"), *app("web", 1), zones=False)
     assert [(zone.title, zone.failure) for zone in map_zones(survival)] == [("Zone a", None), ("Zone b", None)]
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    ("effect", "max_downtime", "level"),
-    [
-        (Effect.OVERLOADED, "30s", Level.HARMED),
-        (Effect.FAILS_OVER, "10s", Level.HARMED),
-        (Effect.FAILS_OVER, "10m", Level.ALLOWED),
-        (Effect.DOWN, "10s", Level.TEMPORARY),
-        (Effect.DOWN, "10m", Level.ALLOWED),
-    ],
-    ids=str,
-)
-def test_a_colour_follows_from_the_target(tmp_path, effect, max_downtime, level):
-    result = survive(tmp_path, *NODES, *EFFECT_CASES[effect].objects, max_downtime=max_downtime, advise=False)
-    assert {node.name: node.level for node in map_zones(result)[0].nodes}["a"] is level

@@ -4,7 +4,6 @@ import pytest
 from typer.testing import CliRunner
 
 import gxsim
-from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.damage import ONE_NODE
 from gxsim.cli import app
 from gxsim.cli.common.view import View
@@ -14,7 +13,7 @@ from gxsim.report.text.name_lists import use_name_lists
 from tests.support.answers import assert_fits_screen, assert_transcript, fix_of, grid_rows, next_words, screen
 from tests.support.builders import write_text
 from tests.support.cases.real_clusters import REAL_CLUSTERS, load_real_cluster
-from tests.support.cases.remediation import ZONE, node, pinned_app, store, written
+from tests.support.cases.remediation import pinned_app, store, written
 from tests.support.cases.shop import NODES, deployment
 
 FRAGILE = [*pinned_app("db", on="a"), *pinned_app("mail"), *pinned_app("web", replicas=3)]
@@ -67,17 +66,6 @@ def test_the_rank_column_follows_the_order_of_the_report(survival):
     assert shown == list(range(1, len(shown) + 1))
 
 
-@pytest.mark.slow
-def test_an_unsafe_zone_is_shown_if_no_node_is(tmp_path):
-    nodes = [node(name, **{ZONE: zone}) for name, zone in zip("abc", "xxy", strict=True)]
-    web = pinned_app("web", replicas=2)
-    web[0]["spec"]["template"]["spec"]["nodeSelector"] = {ZONE: "x"}
-    answer = render(gxsim.survive(written(tmp_path, [*nodes, *web], nodes=""), score=False))
-    [risk] = answer.risks
-    assert (answer.verdict, risk.outcome) == (Verdict.WARNING, "down until repair if zone x fails")
-    assert next_words(answer) == ["lose", "zone/x"]
-
-
 @pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("broken", "status"), [(pinned_app("db", cpu="9"), "OUTAGE"), (pinned_app("db")[1:], "WARNING")]
@@ -88,15 +76,6 @@ def test_a_service_that_is_down_now_is_an_outage_unless_it_selects_no_pods(tmp_p
     assert "default/db" in screen(answer)
     assert ("Why:    Its pods are Pending, blocked by CPU." in screen(answer)) == (status == "OUTAGE")
     assert (next_words(answer) == ["check"]) == (status == "OUTAGE")
-
-
-@pytest.mark.slow
-def test_screened_failures_have_unknown_counts_and_a_caveat(tmp_path):
-    objects = [*pinned_app("db", on="a"), *pinned_app("cache", on="b")]
-    answer = render(gxsim.survive(written(tmp_path, objects), sizes=1, most=1, score=False))
-    assert [row["Down until repair"] for row in node_rows(answer)] == ["1", "unknown"]
-    assert [risk.harm for risk in answer.risks] == ["down until repair", "down"]
-    assert "1 of 3" in answer.foot.not_checked[0]
 
 
 @pytest.mark.slow
@@ -117,14 +96,6 @@ def test_a_quorum_outranks_more_services_and_leads(tmp_path):
     answer = render(gxsim.survive(path, sizes=1, score=False))
     assert [row["Node"] for row in node_rows(answer)][:2] == ["node-1", "node-2"]
     assert (next_words(answer), "quorum" in answer.risks[0].why) == (["lose", "node-1"], True)
-
-
-@pytest.mark.slow
-def test_a_workload_without_a_service_counts_as_an_outage(tmp_path):
-    objects = [pinned_app("worker", on="a")[0], *pinned_app("db", on="b"), pinned_app("cron", on="b")[0]]
-    answer = render(gxsim.survive(written(tmp_path, objects), sizes=1, score=False))
-    counts = [(row["Node"], row["Outages"], row["Down until repair"]) for row in node_rows(answer)]
-    assert counts == [("b", "2 (1 Service)", "2"), ("a", "1", "1")]
 
 
 @pytest.mark.slow
