@@ -9,6 +9,8 @@ from os import PathLike
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Unpack
 
+lazy import pandas
+
 from gxsim.analysis.edits.edits import CHANGE_ORDER, Changes, list_changes
 from gxsim.analysis.edits.function_edits import call_on_objects
 from gxsim.analysis.inputs.case import Scheduler
@@ -28,9 +30,16 @@ from gxsim.notebook.reply import Reply, frames_html, notes_frame
 from gxsim.notebook.source import ClusterRecipe, LiveCluster, Prometheus, RecipeStep
 from gxsim.util.atomic_write import check_output_file
 from gxsim.util.gc_tuning import collector_paused, keep_freed_memory
+lazy from gxsim.commands.changes.diff.diff import diff_revisions
+lazy from gxsim.commands.inputs.snapshot.saved_state import encode_cluster
+lazy from gxsim.commands.inputs.snapshot.snapshot_file import check_name, write_lines
+lazy from gxsim.notebook.pictures import cluster_image, draw_figure
+lazy from gxsim.notebook.totals import totals_grid, totals_line
+lazy from gxsim.report.common.answer import Answer
+lazy from gxsim.report.html import answer_html
+lazy from gxsim.report.page.files import list_inputs
 
 if TYPE_CHECKING:
-    import pandas
     from matplotlib.axes import Axes
     from matplotlib.figure import Figure
 
@@ -286,8 +295,6 @@ class Cluster(ClusterCommands):
         >>> gxsim.cluster("gx/busy-shop", usage=usage).usage_history.usage_cpu_milli.tolist()
         [600.0, 1800.0]
         """
-        import pandas
-
         history = self._build_frame("usage_history")
         return history.assign(time=pandas.to_datetime(history["time"], utc=True))
 
@@ -333,8 +340,6 @@ class Cluster(ClusterCommands):
         >>> figure.get_size_inches().round(1).tolist()
         [13.3, 7.5]
         """
-        from gxsim.notebook.pictures import draw_figure
-
         return draw_figure(self._placed, repr(self), size=size, ax=ax)
 
     def save(self, path: File) -> None:
@@ -354,10 +359,6 @@ class Cluster(ClusterCommands):
         >>> len(gxsim.cluster("smaller.json").nodes)
         3
         """
-        from gxsim.commands.inputs.snapshot.saved_state import encode_cluster
-        from gxsim.commands.inputs.snapshot.snapshot_file import check_name, write_lines
-        from gxsim.report.page.files import list_inputs
-
         path, case = Path(path).expanduser(), self.case
         check_name(path)
         check_output_file(path, list_inputs(case))
@@ -638,8 +639,6 @@ class Cluster(ClusterCommands):
         >>> c.diff(c.scale("backend-mainnet/api-gateway", 4)).fails
         False
         """
-        from gxsim.commands.changes.diff.diff import diff_revisions
-
         if not isinstance(other, Cluster):
             raise ScenarioError("diff", f"expected another cluster, such as c.scale(…), got {type(other).__name__}")
         review = diff_revisions(self._revision, other._revision, suite, max_downtime)
@@ -651,17 +650,10 @@ class Cluster(ClusterCommands):
             raise attribute_error("a cluster", name, dir(type(self)))
 
     def __repr__(self) -> str:
-        from gxsim.notebook.totals import totals_line
-
         return totals_line(self._placed) if self._revision.has_nodes else "No nodes. Add some with add_nodes()."
 
     def _repr_html_(self) -> str | None:
         """Render the resource totals and a picture of the nodes for Jupyter. Return None without nodes."""
-        from gxsim.notebook.pictures import cluster_image
-        from gxsim.notebook.totals import totals_grid
-        from gxsim.report.common.answer import Answer
-        from gxsim.report.html import answer_html
-
         if not self._revision.has_nodes:
             return None
         placed = self._placed
@@ -677,8 +669,6 @@ def _usage_input(usage: Any) -> Any:
     """Return *usage* as a file name or a DataFrame. Raises ScenarioError."""
     if isinstance(usage, str | PathLike) or (isinstance(usage, Mapping) and "apiVersion" in usage):
         return usage
-    import pandas
-
     try:
         return pandas.DataFrame(usage)
     except ValueError:

@@ -34,6 +34,9 @@ from gxsim.report.html import (
 from gxsim.report.text.grid import Grid, Heading, row
 from gxsim.simulation.reasons import Reason, brief_text
 from gxsim.util.units import counted, listed
+lazy from gxsim.commands.capacity.forecast.report.plan_plot import draw_plan
+lazy from gxsim.commands.report.result_charts import draw_result
+lazy from gxsim.commands.traffic.paths.report.load_plot import describe_curves, draw_curves, read_curve
 
 NO_COMMAND = "not available for this input or order of changes"
 
@@ -134,8 +137,6 @@ def show_limits(variants: Variants[Any], settings: Settings) -> Screen:
 
 def show_latency(variants: Variants[Any], settings: Settings) -> Screen:
     """Show latency against load: with all nodes, and once the pods of the failed ones are replaced."""
-    from gxsim.commands.traffic.paths.report.load_plot import describe_curves, draw_curves, read_curve  # start-up time
-
     simulated = variants.select_simulated(settings)
     questions = [ExplorerQuestion("paths", simulated.changes, has_sweep=True)]
     healthy = variants.ask(questions[0])
@@ -181,14 +182,11 @@ def _show_one_load(variants: Variants[Any], settings: Settings) -> Screen:
 
 def show_storage(variants: Variants[Any], settings: Settings) -> Screen:
     """Show the disks and volumes over time."""
-    from gxsim.commands.report.result_charts import draw_result  # start-up time
-
     return _show_forecast(variants, settings, draw_result, "Storage over time")
 
 
 def show_plan(variants: Variants[Any], settings: Settings) -> Screen:
     """Show what to change or buy if workloads grow at the monthly rate."""
-    from gxsim.commands.capacity.forecast.report.plan_plot import draw_plan  # start-up time
 
     def draw(result: Any, canvas: Canvas) -> None:
         draw_plan(result.plan, canvas)

@@ -3,7 +3,9 @@
 from base64 import b64encode
 from functools import partial
 from html import escape
-from typing import TYPE_CHECKING
+
+lazy from matplotlib.axes import Axes
+lazy from matplotlib.figure import Figure
 
 from gxsim.analysis.base.result import CommandResult as Result
 from gxsim.analysis.base.result import Size
@@ -18,12 +20,10 @@ from gxsim.report.charts.canvas import SIZES_INCHES, Chart, draw_chart
 from gxsim.report.charts.figure_svg import render_svg
 from gxsim.report.text.printable import printable_line
 from gxsim.util.units import counted, listed
-
-if TYPE_CHECKING:
-    from matplotlib.axes import Axes
-    from matplotlib.figure import Figure
-
-    from gxsim.commands.failures.lose.result import LossAnswer
+lazy from gxsim.commands.failures.lose.result import LossAnswer
+lazy from gxsim.commands.report.result_charts import draw_change, draw_result
+lazy from gxsim.commands.traffic.graph.graph import GraphAnswer
+lazy from gxsim.commands.traffic.graph.report import plot as graph_plot
 
 
 def draw_figure(
@@ -39,10 +39,6 @@ def draw_figure(
     *sides* are the two clusters of a diff. With *ax*, a single panel
     is drawn there, and its figure is returned.
     """
-    from gxsim.commands.report.result_charts import draw_change, draw_result
-    from gxsim.commands.traffic.graph.graph import GraphAnswer
-    from gxsim.commands.traffic.graph.report import plot as graph_plot
-
     if not isinstance(size, str) or size not in SIZES_INCHES:
         raise ScenarioError(Argument("size", str(size)), f"unknown size; {suggest_name(size, SIZES_INCHES)}")
     if ax is not None and isinstance(result, GraphAnswer):

@@ -2,9 +2,8 @@
 
 from __future__ import annotations  # so that users can read signatures without the imports for type checking
 
-from typing import TYPE_CHECKING
-
 from msgspec import structs
+lazy import pandas
 
 from gxsim.analysis.scenario.replay import Replay, replay
 from gxsim.errors import ScenarioError
@@ -12,9 +11,6 @@ from gxsim.loader.case import Case
 from gxsim.notebook.reply import Reply
 from gxsim.report.progress import shown_progress
 from gxsim.simulation.results.replay import ReplaySummaryRow
-
-if TYPE_CHECKING:
-    import pandas
 
 
 class ReplayReply(Reply[Replay]):
@@ -33,8 +29,6 @@ class ReplayReply(Reply[Replay]):
         DataFrame
             The columns of ``summary``, plus ``verdict`` and ``cost_change``. This replay is the row ``baseline``.
         """
-        import pandas
-
         numbered = {f"variant {number}": other for number, other in enumerate(others, 1)}
         rows = []
         for name, reply in (("baseline", self), *numbered.items(), *named.items()):

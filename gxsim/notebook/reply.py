@@ -8,7 +8,12 @@ from dataclasses import fields, replace
 from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any, cast
 
+lazy import pandas
+lazy from matplotlib.axes import Axes
+lazy from matplotlib.figure import Figure
+
 from gxsim.analysis.base.result import CommandResult as Result
+from gxsim.analysis.base.result import Size
 from gxsim.commands.report.render import render, render_findings
 from gxsim.errors import ScenarioError
 from gxsim.model.base.table import Table
@@ -16,20 +21,15 @@ from gxsim.notebook.names import attribute_error
 from gxsim.notebook.python_advice import VARIABLE, advising_in_python
 from gxsim.notebook.table_attributes import TableAttributes
 from gxsim.util.gc_tuning import collector_paused
-
-if TYPE_CHECKING:
-    import pandas
-    from matplotlib.axes import Axes
-    from matplotlib.figure import Figure
-
-    from gxsim import Cluster
-    from gxsim.analysis.after.final_state import FinalState, HasFinalState
-    from gxsim.analysis.base.result import Size
-    from gxsim.analysis.base.verdict import Verdict
-    from gxsim.analysis.placement.place import Placed
-    from gxsim.analysis.placement.totals import CapacityTotals
-    from gxsim.commands.capacity.forecast.plan.steps import CapacityPlan
-    from gxsim.report.common.answer import Answer
+lazy from gxsim import Cluster
+lazy from gxsim.analysis.after.final_state import FinalState, HasFinalState
+lazy from gxsim.analysis.base.verdict import Verdict
+lazy from gxsim.analysis.placement.place import Placed
+lazy from gxsim.analysis.placement.totals import CapacityTotals
+lazy from gxsim.commands.capacity.forecast.plan.steps import CapacityPlan
+lazy from gxsim.notebook.pictures import draw_figure
+lazy from gxsim.report.common.answer import Answer
+lazy from gxsim.report.html import answer_html, draft_html, paragraph
 
 # Attributes of results that decide the exit code of their command.
 VERDICT_ATTRIBUTES = ("verdict", "passed", "fails", "is_outage", "is_safe", "allowed")
@@ -143,8 +143,6 @@ class Reply[ResultT: Result](TableAttributes):
 
         The figure's ``savefig`` writes a file.
         """
-        from gxsim.notebook.pictures import draw_figure
-
         title = ": ".join(filter(None, (self._report.status_word, self._report.headline)))
         return draw_figure(self.answer, title, size=size, sides=self._sides, ax=ax)
 
@@ -217,8 +215,6 @@ class Reply[ResultT: Result](TableAttributes):
 
     @collector_paused()
     def _repr_html_(self) -> str:
-        from gxsim.report.html import answer_html, paragraph
-
         names = [name for name, table in self.answer.tables.items() if table.is_deferred or len(table)]
         footer = frames_html(names) + (paragraph([AFTER_HINT], small=True) if self._build_after else "")
         with advising_in_python(self._variable):
@@ -239,8 +235,6 @@ def _is_in_output_widget() -> bool:
 
 
 def _build_draft(findings: Answer, variable: str, status: str) -> dict[str, str]:
-    from gxsim.report.html import draft_html
-
     with advising_in_python(variable):
         return {"text/plain": f"{findings.verdict_line} {status}", "text/html": draft_html(findings, status)}
 
@@ -251,14 +245,10 @@ def _keep_cluster(cluster: Cluster, _: FinalState) -> Cluster:
 
 def notes_frame(result: Result) -> pandas.DataFrame:
     """Return the notes of *result*, one per row."""
-    import pandas
-
     columns = ["category", "subject", "value", "reason", "source"]
     return pandas.DataFrame([[getattr(note, name) for name in columns] for note in result.notes], columns=columns)
 
 
 def frames_html(names: list[str]) -> str:
     """Return a line that lists the DataFrame attributes *names*."""
-    from gxsim.report.html import paragraph
-
     return paragraph([f"DataFrames: {', '.join(f'.{name}' for name in names)}"], small=True) if names else ""

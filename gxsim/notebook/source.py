@@ -26,6 +26,9 @@ from gxsim.util import progress
 from gxsim.util.gc_tuning import collector_paused
 from gxsim.util.memory_files import MemoryFile, mounted
 from gxsim.util.shell_command import command_words
+lazy from gxsim.commands.inputs.snapshot.kubectl import Connection
+lazy from gxsim.commands.inputs.snapshot.live import live_snapshot
+lazy from gxsim.loader.usage.prometheus_client import query_usage, without_credentials
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,9 +65,6 @@ class LiveCluster:
     """A snapshot in memory, and the *arguments* of ``gxsim.cluster`` that took it."""
 
     def __init__(self, context: str, kubeconfig: str, namespace: str):
-        from gxsim.commands.inputs.snapshot.kubectl import Connection  # start-up time
-        from gxsim.commands.inputs.snapshot.live import live_snapshot
-
         self.namespace = namespace
         self.arguments = {"live": True, "context": context, "kubeconfig": kubeconfig, "namespace": namespace}
         connection = Connection(context=context, kubeconfig=Path(kubeconfig).expanduser() if kubeconfig else None)
@@ -75,8 +75,6 @@ class Prometheus:
     """The usage of the last period *since*, queried once from the server at *address*."""
 
     def __init__(self, address: str, since: str | float, selector: str):
-        from gxsim.loader.usage.prometheus_client import query_usage, without_credentials  # start-up time
-
         self.arguments = {
             "prometheus": without_credentials(str(address)),
             "since": since,

@@ -1,7 +1,6 @@
 """Output, written files and exit codes of the command line."""
 
 import errno
-import importlib
 import json
 import os
 import re
@@ -234,8 +233,7 @@ def test_a_fault_of_gxsim_itself_is_one_line_and_a_report_without_the_input(
     def broken(*_: object, **__: object) -> None:
         raise KeyError("node-of-a-customer")
 
-    importlib.import_module("gxsim.commands.capacity.place.report")  # or its imports would keep the broken function
-    monkeypatch.setattr("gxsim.analysis.placement.place.place", broken)
+    monkeypatch.setattr("gxsim.cli.commands.place.place_pods", broken)
     monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
     monkeypatch.chdir(tmp_path)
     Path("my shop.yaml").write_text("{apiVersion: v1, kind: Node, metadata: {name: node-of-a-customer}}")

@@ -58,7 +58,7 @@ def answer(command: str) -> Outcome:
     """The answer of one of COMMANDS, computed once."""
     answers: list[Answer] = []
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("gxsim.cli.common.answers.show_answer", lambda shown, view, **_: answers.append(shown))
+        patch.setattr("gxsim.cli.common.answers._show_data", lambda shown, *_: answers.append(shown))
         result = CliRunner().invoke(app, [*COMMANDS[command][0], "-o", "json"])
     assert answers, result.exception
     return Outcome(result.exit_code, answers[0])

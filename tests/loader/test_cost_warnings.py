@@ -33,7 +33,7 @@ def test_a_command_says_what_its_pods_will_cost_before_it_places_them(
     arguments = patch.object(sys, "argv", ["gxsim", "lose", "n1", "-f", str(tmp_path / "a.yaml")])
     with (
         arguments,
-        patch("gxsim.commands.failures.lose.lose.lose", side_effect=KeyboardInterrupt),
+        patch("gxsim.cli.commands.lose.simulate_failure", side_effect=KeyboardInterrupt),
         pytest.raises(SystemExit),
     ):
         cli.main()

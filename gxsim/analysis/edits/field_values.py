@@ -17,6 +17,7 @@ from gxsim.loader.objects.objects import READ_ERRORS
 from gxsim.loader.scenario.field_paths import FieldPath, find_fields, with_field, with_value_at
 from gxsim.util.nested_fields import field_at
 from gxsim.util.units import Quantity, read_quantity
+lazy from gxsim.loader.files.yaml_values import YamlError, yaml_documents
 
 STRING_MAPS = ("annotations", "labels", "data", "stringData")
 ADD, SUBTRACT, MULTIPLY = "+=", "-=", "*="
@@ -151,8 +152,6 @@ def parse_value(text: str, document: Document, steps: FieldPath) -> Any:
 
 
 def _parse_collection(text: str) -> list[Any] | dict[str, Any] | None:
-    from gxsim.loader.files.yaml_values import YamlError, yaml_documents  # start-up time
-
     try:
         documents = yaml_documents(text.encode(), has_aliases=False)
     except YamlError:

@@ -28,6 +28,8 @@ from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.pod import Pod, PodTemplate
 from gxsim.model.spec.model import Model
 from gxsim.simulation.dependencies.build import get_graph
+lazy from gxsim.analysis.edits.drift import replace_drifted_nodes
+lazy from gxsim.kube.node_pools.drift import find_drift
 
 
 def roll_out_change(
@@ -62,9 +64,6 @@ def roll_out_change(
     change = summarise_rollout(before, run, place_case(case, state), unchanged)
     steps = [change, _remove_nodes(change.placed, removed)] if removed else [change]
     if state.cluster.node_pools:
-        from gxsim.analysis.edits.drift import replace_drifted_nodes  # imported lazily to keep start-up fast
-        from gxsim.kube.node_pools.drift import find_drift
-
         remaining = [node for node in state.cluster.nodes if node.name in kept]
         if drifts := find_drift(state.cluster.node_pools, cluster.node_pools, remaining):
             steps.append(replace_drifted_nodes(steps[-1].placed, drifts))

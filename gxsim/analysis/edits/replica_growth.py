@@ -5,7 +5,7 @@ import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from fractions import Fraction
 from functools import cached_property
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.demand.workloads import CpuDemand
@@ -18,9 +18,8 @@ from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.hpa import HorizontalPodAutoscaler
 from gxsim.model.k8s.metrics import LoadFactors
 from gxsim.util.units import listed
-
-if TYPE_CHECKING:
-    from gxsim.analysis.remediation.fixes import Objection
+lazy from gxsim.analysis.remediation.fixes import Objection
+lazy from gxsim.analysis.remediation.safety import check_growth
 
 Key = tuple[str, str, str]  # kind, namespace, name
 REPLICATED = ("Deployment", "StatefulSet", "ReplicaSet", "ReplicationController")
@@ -49,8 +48,6 @@ class GrowthBasis:
     @cached_property
     def uncopyable(self) -> dict[Key, Objection]:
         """The Deployments that must not get more replicas, with the reason."""
-        from gxsim.analysis.remediation.safety import check_growth  # imported lazily to keep start-up fast
-
         state, objections = self.state, {}
         for row, pods in pods_by_top_owner(state).items():
             is_deployment = row != NO_OWNER and state.owners[row].kind == "Deployment"

@@ -44,6 +44,7 @@ from gxsim.simulation.dependencies.quorum_stores import detect_quorum_store
 from gxsim.simulation.dependencies.separate_databases import SeparateDatabases
 from gxsim.simulation.raft.control_plane_roles import find_unconfirmed_nodes
 from gxsim.util.units import listed
+lazy from gxsim.traffic.topology.call_order import expand_calls
 
 NOTE_REASONS = {
     GapReason.PODS_NOT_IN_INPUT: "its pods, which are not in the input",
@@ -155,8 +156,6 @@ def _invalid_path_notes(case: Case, state: ClusterState) -> Iterator[Note]:
     paths = [path for path in case.model.paths if path.share > 0]
     if not (paths and case.model.populations):
         return
-    from gxsim.traffic.topology.call_order import expand_calls  # start-up time
-
     for path in paths:
         try:
             expand_calls(path, state)

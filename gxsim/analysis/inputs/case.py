@@ -36,6 +36,11 @@ from gxsim.model.spec.rates import has_changing_rate
 from gxsim.model.spec.request_paths import TracedPath
 from gxsim.util.memory_files import mounted
 from gxsim.util.progress import LOAD, step
+lazy from gxsim.analysis.inputs.input_errors import raise_all_load_errors
+lazy from gxsim.analysis.inputs.rollout import roll_out
+lazy from gxsim.analysis.inputs.traced_requests import with_traced_requests
+lazy from gxsim.analysis.rbac.privilege_diff import describe_applied_privileges
+lazy from gxsim.simulation.faults.parameters import ineffective_parameter_notes
 
 
 class HasCase(Protocol):
@@ -107,8 +112,6 @@ def resolve_case(
 
 def _diagnose(error: ScenarioError, parsed: ParsedInput, build: Callable[[ParsedInput], Case]) -> None:
     if error.invalid_field:
-        from gxsim.analysis.inputs.input_errors import raise_all_load_errors  # deferred for a faster start-up
-
         raise_all_load_errors(error, parsed, build)
 
 
@@ -162,8 +165,6 @@ def complete_case(case: Case, variables: Mapping[str, str], *, strict: bool, rol
     """Finish a freshly loaded Case: read the manifests that its faults apply, add notes, and run its rollouts."""
     case = _add_fault_notes(_add_rbac_notes(with_scenario_manifests(case, variables, strict=strict)))
     if case.cluster.measured.traces is not None:
-        from gxsim.analysis.inputs.traced_requests import with_traced_requests  # deferred for a faster start-up
-
         case = with_traced_requests(case)
     if rolls_out:
         case = _roll_out_if_changed(case)
@@ -320,8 +321,6 @@ def _add_rbac_notes(case: Case) -> Case:
     """Add notes on the RBAC permissions that the Scenario's ``apply`` operations grant."""
     if not any(manifests.access_objects for manifests in case.cluster.later_manifests.values()):
         return case
-    from gxsim.analysis.rbac.privilege_diff import describe_applied_privileges  # deferred for a faster start-up
-
     return replace(case, notes=describe_applied_privileges(case.cluster, case.notes))
 
 
@@ -329,8 +328,6 @@ def _add_fault_notes(case: Case) -> Case:
     """Add a note for each fault parameter that is set but has no effect."""
     if case.document is None or not case.scenario.faults:
         return case
-    from gxsim.simulation.faults.parameters import ineffective_parameter_notes  # deferred for a faster start-up
-
     notes = ineffective_parameter_notes(case.scenario.faults, case.document)
     return replace(case, notes=(*case.notes, *notes))
 
@@ -339,7 +336,4 @@ def _roll_out_if_changed(case: Case) -> Case:
     """Simulate the rollout of the manifests that change the snapshot of *case*. Without any, return *case*."""
     if not case.cluster.changes_snapshot:
         return case
-    # the simulator takes longer to import than most inputs take to load
-    from gxsim.analysis.inputs.rollout import roll_out
-
     return roll_out(case)

@@ -2,7 +2,6 @@
 
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING
 
 import numpy as np
 from numpy.typing import NDArray
@@ -12,9 +11,7 @@ from gxsim.model.base.notes import ASSUMED, UNKNOWN, Gap, GapReason, Note, NoteC
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.cluster import Service
 from gxsim.util.units import counted
-
-if TYPE_CHECKING:  # It imports the simulator, which sizing does not need to read these notes.
-    from gxsim.analysis.inputs.rollout_run import ManifestRollout
+lazy from gxsim.analysis.inputs.rollout_run import ManifestRollout
 
 STALLED = "the rollout stalls"  # the cause of a gap that a later edit may close
 

@@ -2,7 +2,7 @@
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -28,9 +28,7 @@ from gxsim.model.k8s.volume_drivers import is_exclusive
 from gxsim.model.spec.model import Model
 from gxsim.simulation.raft.control_plane_roles import find_protected_nodes
 from gxsim.simulation.reasons import Reason, ReasonCode
-
-if TYPE_CHECKING:  # commands that simulate nothing do not load the simulator
-    from gxsim.analysis.runs.runner import SimulationStart
+lazy from gxsim.analysis.runs.runner import SimulationStart
 
 
 class MovablePods(NamedTuple):

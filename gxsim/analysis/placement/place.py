@@ -5,7 +5,7 @@ from __future__ import annotations  # so that users can read signatures without 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import TYPE_CHECKING, Annotated
+from typing import Annotated
 
 import numpy as np
 
@@ -45,9 +45,8 @@ from gxsim.simulation.results.nodes import list_allocatable
 from gxsim.util.rng import Streams
 from gxsim.util.sharing import SharedResults
 lazy from gxsim.analysis.fit.outcomes import pending_reason
-
-if TYPE_CHECKING:
-    from gxsim.analysis.placement.scattered_capacity import ClearingMoves
+lazy from gxsim.analysis.placement.placement_fixes import advise_on_placement
+lazy from gxsim.analysis.placement.scattered_capacity import ClearingMoves, find_pod_moves
 
 BATCH_KINDS = ("CronJob", "Job")
 
@@ -98,8 +97,6 @@ class Placed(CommandResult):
     @property
     def fixes(self) -> Table:
         """The advice on the pods of ``namespace`` that have no node or no volume."""
-        from gxsim.analysis.placement.placement_fixes import advise_on_placement  # start-up time
-
         return defer_fixes(
             lambda: [*advise_on_placement(self, self.namespace), *list_gap_needs(self.summary_in(self.namespace))]
         )
@@ -234,8 +231,6 @@ class Placed(CommandResult):
         pending = [pod for pod in state.pending_pods() if namespace in ("", state.template_of(pod).namespace)]
         if not pending:
             return None
-        from gxsim.analysis.placement.scattered_capacity import find_pod_moves  # start-up time
-
         return find_pod_moves(state, self.case.model, self.case.profile, pending)
 
     def summary_in(self, namespace: str) -> InputSummary:

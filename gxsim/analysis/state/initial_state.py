@@ -22,6 +22,7 @@ from gxsim.simulation.bootstrap.job_durations import run_time_notes
 from gxsim.simulation.bootstrap.startup_times import startup_notes
 from gxsim.util.progress import PLACE, step
 from gxsim.util.rng import Streams
+lazy from gxsim.simulation.storage import recovery, standbys
 
 # Only runs and reports read these.
 UNREAD_CLUSTER_FIELDS = ("autoscalers", "disruption_budgets", "with_standby", "has_fixed_size", "unmodelled")
@@ -77,8 +78,6 @@ def build_initial_state(
     timings = PodLifecycles(case.model.kubelet, case.model.pod_timings)
     state.notes += [*startup_notes(state, timings), *run_time_notes(state, timings)]
     if case.model.stores:
-        from gxsim.simulation.storage import recovery, standbys  # the growth model is slow to import
-
         state.notes += [*recovery.recovery_notes(state, case.model), *standbys.slot_notes(state, case.model)]
     if not absent:
         origin = _StateOrigin(inputs, _identify_ties(ties), _count_changes(state), state.records.kinds)

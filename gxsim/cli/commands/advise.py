@@ -13,6 +13,12 @@ from gxsim.cli.common.view import View, with_view
 from gxsim.util.output_folder import OutputFolder
 from gxsim.util.output_record import FIX_FILES
 from gxsim.util.sentences import Option
+lazy from gxsim.analysis.inputs.case import resolve_case
+lazy from gxsim.cli.common.answers import previewing_findings, show_answer
+lazy from gxsim.commands.changes.advise.advise import advise as rank_changes
+lazy from gxsim.commands.changes.advise.report import advise_answer
+lazy from gxsim.commands.report.folder_contents import build_patch_contents
+lazy from gxsim.report.page.files import list_inputs
 
 OUT_HELP = "Write the fixes to FOLDER: all as plan.yaml, and the safe ones as patches and changes of their source."
 
@@ -47,11 +53,6 @@ def advise(
 
     Never exits with 1.
     """
-    from gxsim.analysis.inputs.case import resolve_case
-    from gxsim.cli.common.answers import previewing_findings, show_answer
-    from gxsim.commands.changes.advise.advise import advise as rank_changes
-    from gxsim.commands.changes.advise.report import advise_answer
-
     case = resolve_case(filename, loading)
     case = edits.made_to(case, view, loading)
     with previewing_findings(view):
@@ -62,9 +63,6 @@ def advise(
     answer = advise_answer(result, out_options=None if out else options)
     instructions: list[str] = []
     if out is not None:
-        from gxsim.commands.report.folder_contents import build_patch_contents
-        from gxsim.report.page.files import list_inputs
-
         texts, instructions = build_patch_contents(result.planning.planned, out.path, result.request_patches)
         out.write(texts, list_inputs(case))
     show_answer(answer, view, reserved_lines=len(instructions))

@@ -1,7 +1,8 @@
 """``gxsim alerts``: simulate alerts and notifications, or run rule unit tests."""
 
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated
+from typing import Annotated
+lazy from collections.abc import Iterable, Sequence
 
 import typer
 
@@ -11,12 +12,15 @@ from gxsim.cli.common.loading import load_scenario, with_loading
 from gxsim.cli.common.output import MoreFiles
 from gxsim.cli.common.view import View, with_view
 from gxsim.util.progress import SIMULATE, step
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
-
-    from gxsim.commands.failures.alerts.result import Alerting
-    from gxsim.report.text.junit import JUnitCase
+lazy from gxsim.cli.common.answers import show_answer
+lazy from gxsim.commands.failures.alerts.alerts import alerts as simulate_alerts
+lazy from gxsim.commands.failures.alerts.report.rule_tests import junit_checks
+lazy from gxsim.commands.failures.alerts.report.screen import alerts_checks
+lazy from gxsim.commands.failures.alerts.result import Alerting
+lazy from gxsim.commands.failures.alerts.rule_tests import rule_tests
+lazy from gxsim.commands.report.render import render
+lazy from gxsim.report.text.junit import JUnitCase, junit_xml
+lazy from gxsim.util.atomic_write import check_output_file, write_file
 
 
 @with_loading(without=["scheduler_config"])
@@ -74,8 +78,6 @@ def alerts(
     scenario, *more = files or [""]
     if more:
         raise typer.BadParameter(f"expected one scenario; use -f {more[0]} for more input, or --test for test files")
-    from gxsim.commands.failures.alerts.alerts import alerts as simulate_alerts
-
     case = load_scenario(scenario, filename, loading)
     case = edits.made_to(case, view, loading)
     matrix = matrix or case.document is None or not (scenario or case.scenario.faults)
@@ -87,10 +89,6 @@ def alerts(
 
 def _show_alerts(answer: Alerting, junit: Path | None, view: View) -> int:
     """Print *answer*, write the *junit* file if requested, and return the exit code."""
-    from gxsim.cli.common.answers import show_answer
-    from gxsim.commands.failures.alerts.report.screen import alerts_checks
-    from gxsim.commands.report.render import render
-
     if junit is not None:
         _write_junit(junit, alerts_checks(answer), answer.case.file_names)
     show_answer(render(answer), view)
@@ -99,11 +97,6 @@ def _show_alerts(answer: Alerting, junit: Path | None, view: View) -> int:
 
 def _run_tests(files: list[Path], prometheus_version: int | None, junit: Path | None, view: View) -> int:
     """Run the promtool rule tests in *files*, report the results, and return the exit code."""
-    from gxsim.cli.common.answers import show_answer
-    from gxsim.commands.failures.alerts.report.rule_tests import junit_checks
-    from gxsim.commands.failures.alerts.rule_tests import rule_tests
-    from gxsim.commands.report.render import render
-
     with step(SIMULATE, "rule tests"):
         answer = rule_tests(files, prometheus_version=prometheus_version)
     if junit is not None:
@@ -113,8 +106,5 @@ def _run_tests(files: list[Path], prometheus_version: int | None, junit: Path | 
 
 
 def _write_junit(file: Path, checks: Sequence[JUnitCase], inputs: Iterable[str]) -> None:
-    from gxsim.report.text.junit import junit_xml
-    from gxsim.util.atomic_write import check_output_file, write_file
-
     check_output_file(file, inputs)  # the rule files are known only now
     write_file(file, [junit_xml("gxsim alerts", checks).encode()])

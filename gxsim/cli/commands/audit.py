@@ -14,6 +14,11 @@ from gxsim.cli.common.view import View, with_view
 from gxsim.util.output_folder import OutputFolder
 from gxsim.util.output_record import REPORT_FILES
 from gxsim.util.sentences import Option
+lazy from gxsim.cli.common.answers import show_answer
+lazy from gxsim.commands.report.render import render
+lazy from gxsim.commands.studies.audit.audit import audit as run_audit
+lazy from gxsim.commands.studies.audit.report.page import audit_files
+lazy from gxsim.report.page.files import list_inputs, summary
 
 
 @with_loading(without=["scheduler_config", "no_autoscaling"])
@@ -55,10 +60,6 @@ def audit(
     Each statement holds, is contradicted, or depends on something that the input lacks. Exits with 1 if the model or
     the recorded cluster contradicts a statement.
     """
-    from gxsim.cli.common.answers import show_answer
-    from gxsim.commands.report.render import render
-    from gxsim.commands.studies.audit.audit import audit as run_audit
-
     paths: list[str | Path] = [*filter(None, [path]), *(filename or ())]
     if not (paths or claims):
         raise typer.BadParameter("give a Claims file, a folder with a claims.yaml, or the bundled example gx")
@@ -76,9 +77,6 @@ def audit(
     arguments += [Option("--record", str(file)) for file in record or ()]
     show_answer(render(result, arguments=arguments), view, reserved_lines=1 if out else 0)
     if out is not None:
-        from gxsim.commands.studies.audit.report.page import audit_files  # start-up time
-        from gxsim.report.page.files import list_inputs, summary
-
         texts = audit_files(result)
         out.write(texts, list_inputs(result.case))
         echo(f"Written: {summary(texts, out.path)}", err=not view.is_terminal)

@@ -1,7 +1,7 @@
 """``gxsim availability``: estimate the yearly downtime of each Service."""
 
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated
+from typing import Annotated
 
 import typer
 
@@ -14,9 +14,14 @@ from gxsim.cli.common.view import View, with_view
 from gxsim.errors import ScenarioError
 from gxsim.util.output_folder import OutputFolder
 from gxsim.util.output_record import CUT_SETS, REPORT_FILES
-
-if TYPE_CHECKING:
-    from gxsim.commands.failures.availability.availability import Availability
+lazy from gxsim.analysis.inputs.case import resolve_case
+lazy from gxsim.cli.common.answers import show_answer
+lazy from gxsim.commands.failures.availability.availability import Availability
+lazy from gxsim.commands.failures.availability.availability import availability as estimate
+lazy from gxsim.commands.failures.availability.replay import scenario_for_cut_set
+lazy from gxsim.commands.failures.availability.report.page import availability_files, scenario_text
+lazy from gxsim.commands.report.render import render
+lazy from gxsim.report.page.files import list_inputs, summary
 
 OUT_HELP = "Write an HTML report, the tables, and Scenarios for the top causes."
 
@@ -46,13 +51,7 @@ def availability(
     Nodes, disks, zones, links, pods and the control plane fail at the failureRates of the Model, or at default rates.
     Causes are cut sets: combinations of up to three failures. The result never sets exit code 1.
     """
-    from gxsim.commands.failures.availability.availability import availability as estimate
-
     if scenario_of is not None:
-        from gxsim.analysis.inputs.case import resolve_case
-        from gxsim.commands.failures.availability.replay import scenario_for_cut_set  # start-up time
-        from gxsim.commands.failures.availability.report.page import scenario_text
-
         if out is not None:
             raise ScenarioError("--scenario-of", "cannot be combined with --out; redirect the output to a file instead")
         case = resolve_case(filename, loading)
@@ -72,15 +71,9 @@ def availability(
 
 def _show(result: Availability, out: OutputFolder | None, view: View) -> None:
     """Print *result*, and write its files into the folder *out* if one is given."""
-    from gxsim.cli.common.answers import show_answer
-    from gxsim.commands.report.render import render
-
     if out is None:
         show_answer(render(result), view)
         return
-    from gxsim.commands.failures.availability.report.page import availability_files  # start-up time
-    from gxsim.report.page.files import list_inputs, summary
-
     texts = availability_files(result, out.path)
     out.write(texts, list_inputs(result.case))  # before printing, which a closed pipe may cut short
     show_answer(render(result), view, reserved_lines=1)

@@ -9,6 +9,31 @@ from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.finding_files import CodeQuality, FindingFiles, Sarif
 from gxsim.cli.common.view import View, with_view
 from gxsim.util.progress import SIMULATE, step
+lazy from gxsim.cli.common.answers import show_answer
+lazy from gxsim.commands.studies.bench.bench import bench as measure
+lazy from gxsim.commands.studies.bench.bench import judge_suite
+lazy from gxsim.commands.studies.bench.bench_baseline import (
+    check_replaceable,
+    read_baseline,
+    read_reference_pods,
+    write_baseline,
+)
+lazy from gxsim.commands.studies.bench.bench_history import (
+    commit_and_date,
+    make_entry,
+    merge_by_commit,
+    read_history,
+    write_history,
+)
+lazy from gxsim.commands.studies.bench.report import bench as bench_files
+lazy from gxsim.commands.studies.bench.report import history_plot, metric_files
+lazy from gxsim.commands.studies.bench.report.screen import bench_answer
+lazy from gxsim.errors import ScenarioError
+lazy from gxsim.loader.scenario.suites import read_suite
+lazy from gxsim.model.spec.placement_metrics import HIGHER, LOWER
+lazy from gxsim.report.charts.picture_file import write_picture
+lazy from gxsim.report.markdown import answer_markdown
+lazy from gxsim.util.atomic_write import append_to_file, write_file
 
 
 def _file_option(help_text: str) -> typer.models.OptionInfo:
@@ -48,32 +73,6 @@ def bench(
     Exits with 1 if an expectation fails, or a metric regresses by more than its tolerance. With failOn: outcomes in the
     suite, only Pending pods, N-1 and quorum count as regressions.
     """
-    from gxsim.cli.common.answers import show_answer
-    from gxsim.commands.studies.bench.bench import bench as measure
-    from gxsim.commands.studies.bench.bench import judge_suite
-    from gxsim.commands.studies.bench.bench_baseline import (
-        check_replaceable,
-        read_baseline,
-        read_reference_pods,
-        write_baseline,
-    )
-    from gxsim.commands.studies.bench.bench_history import (
-        commit_and_date,
-        make_entry,
-        merge_by_commit,
-        read_history,
-        write_history,
-    )
-    from gxsim.commands.studies.bench.report import bench as bench_files
-    from gxsim.commands.studies.bench.report import history_plot, metric_files
-    from gxsim.commands.studies.bench.report.screen import bench_answer
-    from gxsim.errors import ScenarioError
-    from gxsim.loader.scenario.suites import read_suite
-    from gxsim.model.spec.placement_metrics import HIGHER, LOWER
-    from gxsim.report.charts.picture_file import write_picture
-    from gxsim.report.markdown import answer_markdown
-    from gxsim.util.atomic_write import append_to_file, write_file
-
     if update and (baseline is None or only):
         raise ScenarioError("--update", "needs --baseline FILE, and cannot be combined with --only")
     if edits.flags and (update or history):

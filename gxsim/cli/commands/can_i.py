@@ -7,8 +7,12 @@ import typer
 from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.loading import with_loading
-from gxsim.cli.common.output import Files
+from gxsim.cli.common.output import Files, echo
 from gxsim.cli.common.view import View, with_view
+lazy from gxsim.analysis.inputs.case import resolve_case
+lazy from gxsim.cli.common.answers import show_answer
+lazy from gxsim.commands.traffic.can_i.can_i import can_i as ask
+lazy from gxsim.commands.traffic.can_i.report import can_i_answer, input_caveats
 
 NO, UNKNOWN = 1, 2  # exit codes
 
@@ -48,12 +52,6 @@ def can_i(
 
     Exits with 1 if the request is denied, and with 2 if the snapshot lacks the roles or bindings needed to decide.
     """
-    from gxsim.analysis.inputs.case import resolve_case
-    from gxsim.cli.common.answers import show_answer
-    from gxsim.cli.common.output import echo
-    from gxsim.commands.traffic.can_i.can_i import can_i as ask
-    from gxsim.commands.traffic.can_i.report import can_i_answer, input_caveats
-
     if list_permissions and (verb or subresource or not (as_user or as_groups)):
         raise typer.BadParameter("--list requires --as or --as-group, and takes no verb or resource")
     if not list_permissions and not resource:

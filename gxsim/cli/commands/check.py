@@ -1,7 +1,6 @@
 """``gxsim check``: find problems in the current state of a cluster."""
 
 from functools import partial
-from typing import TYPE_CHECKING
 
 import typer
 
@@ -16,10 +15,15 @@ from gxsim.cli.common.view import View, with_view
 from gxsim.util.output_folder import OutputFolder
 from gxsim.util.output_record import EXCEPTIONS, PLAN_FILES
 from gxsim.util.units import counted
-
-if TYPE_CHECKING:
-    from gxsim.commands.changes.check.check import CheckResult, ProposedExceptions
-    from gxsim.loader.case import Case
+lazy from gxsim.cli.common.answers import preview_findings, show_answer
+lazy from gxsim.commands.changes.check.check import CheckResult, ProposedExceptions, load_for_check, propose_for_check
+lazy from gxsim.commands.changes.check.check import check as check_cluster
+lazy from gxsim.commands.changes.check.report.screen import check_answer
+lazy from gxsim.commands.report.folder_contents import build_plan_contents
+lazy from gxsim.loader.case import Case
+lazy from gxsim.report.common.answer import STATUS_WORDS
+lazy from gxsim.report.common.patch_files import format_proposed_suite
+lazy from gxsim.report.page.files import list_inputs
 
 OUT_HELP = "Write the tried fixes as plan.yaml, and a Suite that accepts today's findings as exceptions.yaml.proposed."
 
@@ -52,11 +56,6 @@ def check(
     Exits with 1 if a finding is an error, such as a missed recovery target, or as set by --fail-on. Exits with 2 if
     the releases that could not be rendered outnumber the workloads.
     """
-    from gxsim.cli.common.answers import preview_findings, show_answer
-    from gxsim.commands.changes.check.check import check as check_cluster
-    from gxsim.commands.changes.check.check import load_for_check, propose_for_check
-    from gxsim.commands.changes.check.report.screen import check_answer
-
     files = FindingFiles(sarif, junit, code_quality)
     case = load_for_check(filename, loading)
     case = edits.made_to(case, view, loading)
@@ -74,11 +73,6 @@ def check(
 
 def _write_files(checked: CheckResult, proposed: ProposedExceptions, out: OutputFolder, case: Case) -> None:
     """Write the *proposed* exceptions and the plan for *checked*, and say how to use them."""
-    from gxsim.commands.report.folder_contents import build_plan_contents
-    from gxsim.report.common.answer import STATUS_WORDS
-    from gxsim.report.common.patch_files import format_proposed_suite
-    from gxsim.report.page.files import list_inputs
-
     plan = build_plan_contents(checked, case, out.path)
     out.write({EXCEPTIONS: format_proposed_suite(proposed.exceptions), **plan.texts}, list_inputs(case))
     echo(f"Written: {out.path / EXCEPTIONS} ({counted(len(proposed.exceptions), 'exception')})", err=True)

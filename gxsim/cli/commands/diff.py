@@ -3,7 +3,7 @@
 import gc
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any
+from typing import Annotated, Any
 
 import typer
 
@@ -12,7 +12,7 @@ from gxsim.cli.common.after import AFTER_HELP, AfterOptions, By, SortBy, write_c
 from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.finding_files import AllowUnrendered, CodeQuality, FindingFiles, Junit, Sarif, exit_code
 from gxsim.cli.common.loading import with_loading
-from gxsim.cli.common.output import FailOn, MoreFiles, echo
+from gxsim.cli.common.output import FailOn, MoreFiles, echo, use_utf8_output
 from gxsim.cli.common.output_paths import with_output_folder
 from gxsim.cli.common.rendering import Exclude
 from gxsim.cli.common.targets import MaxDowntime, Suites
@@ -21,9 +21,20 @@ from gxsim.loader.render.options import current_render_options
 from gxsim.util.output_folder import OutputFolder
 from gxsim.util.output_record import AFTER, PLAN_FILES
 from gxsim.util.progress import SIMULATE, step
-
-if TYPE_CHECKING:
-    from gxsim.commands.changes.review.source.equal_documents import EqualDocuments
+lazy from gxsim.cli.common.answers import preview_findings, show_answer
+lazy from gxsim.commands.changes.diff.diff import diff_sides
+lazy from gxsim.commands.changes.diff.report.screen import diff_answer, diff_comment
+lazy from gxsim.commands.changes.diff.report.unchanged import unchanged_answer
+lazy from gxsim.commands.changes.review.findings import check_fail_on
+lazy from gxsim.commands.changes.review.source.equal_documents import EqualDocuments, find_equal_documents
+lazy from gxsim.commands.changes.review.source.render_command import RenderCommand
+lazy from gxsim.commands.changes.review.source.sides import open_sides
+lazy from gxsim.commands.changes.review.suite.detection import is_suite
+lazy from gxsim.commands.studies.sweep.paired import paired
+lazy from gxsim.commands.studies.sweep.report.paired import paired_answer
+lazy from gxsim.loader.nodes.node_shape import build_nodes_from_shapes
+lazy from gxsim.loader.usage_formats.detect import QueriedUsage
+lazy from gxsim.util.atomic_write import append_to_file
 
 Side = Annotated[Path | None, typer.Argument(help="Manifests (file, folder or -), or a scenario.")]
 
@@ -98,15 +109,6 @@ def diff(
     is changed, or may read a changed file. With --runs, exits with 1 if a total or an expectation is significantly
     worse.
     """
-    from gxsim.cli.common.answers import show_answer
-    from gxsim.cli.common.output import use_utf8_output
-    from gxsim.commands.changes.review.source.equal_documents import find_equal_documents
-    from gxsim.commands.changes.review.source.render_command import RenderCommand
-    from gxsim.commands.changes.review.source.sides import open_sides
-    from gxsim.commands.changes.review.suite.detection import is_suite
-    from gxsim.loader.usage_formats.detect import QueriedUsage
-    from gxsim.util.atomic_write import append_to_file
-
     usage = [path for path in filename or () if isinstance(path, QueriedUsage)]  # it has no place on disk or in git
     filename = [path for path in filename or () if not isinstance(path, QueriedUsage)]
     suites = [*(suite or ()), *filter(is_suite, filename)]
@@ -149,8 +151,6 @@ def diff(
     ):
         equal = None if needs_cluster else find_equal_documents(change)
         if equal is None:
-            from gxsim.commands.changes.diff.diff import diff_sides
-
             review = diff_sides(
                 change,
                 loading,
@@ -164,9 +164,6 @@ def diff(
     if equal is not None:
         _print_unchanged(equal, loading.node_shapes, fail_on, view)
         return
-    from gxsim.cli.common.answers import preview_findings
-    from gxsim.commands.changes.diff.report.screen import diff_answer, diff_comment
-
     if after and review.has_assumed_nodes:
         raise typer.BadParameter("--by, --sort-by and --out need nodes; add a snapshot with -f, or --node-shape")
     preview_findings(review, view, namespace=view.namespace)
@@ -189,11 +186,6 @@ def diff(
 
 def _print_unchanged(equal: EqualDocuments, node_shapes: Sequence[str], fail_on: str, view: View) -> None:
     """Say that the change has no effect. Raises ScenarioError for an invalid option, as the full comparison does."""
-    from gxsim.cli.common.answers import show_answer
-    from gxsim.commands.changes.diff.report.unchanged import unchanged_answer
-    from gxsim.commands.changes.review.findings import check_fail_on
-    from gxsim.loader.nodes.node_shape import build_nodes_from_shapes
-
     check_fail_on(fail_on)
     build_nodes_from_shapes(node_shapes)
     show_answer(unchanged_answer(equal), view)
@@ -201,11 +193,6 @@ def _print_unchanged(equal: EqualDocuments, node_shapes: Sequence[str], fail_on:
 
 def _print_pairs(sides: list[list[Path]], fail_on: str, view: View, **options: Any) -> int:
     """Print the paired differences of two *sides*, and return the exit code."""
-    from gxsim.cli.common.answers import show_answer
-    from gxsim.commands.changes.review.findings import check_fail_on
-    from gxsim.commands.studies.sweep.paired import paired
-    from gxsim.commands.studies.sweep.report.paired import paired_answer
-
     check_fail_on(fail_on)
     gc.enable()  # the entry point has turned it off for a single comparison
     answer = paired(*sides, **options)

@@ -9,6 +9,10 @@ from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.loading import with_loading
 from gxsim.cli.common.output import Files
 from gxsim.cli.common.view import View, with_view
+lazy from gxsim.analysis.inputs.case import resolve_case
+lazy from gxsim.cli.common.answers import show_answer
+lazy from gxsim.commands.capacity.explain.explain import explain as explain_pod
+lazy from gxsim.commands.capacity.explain.report import explain_answer
 
 
 @with_loading()
@@ -34,11 +38,6 @@ def explain(
 
     Exits with 1 if the pod fits no node, if it does not fit NODE, or if the Service is down.
     """
-    from gxsim.analysis.inputs.case import resolve_case
-    from gxsim.cli.common.answers import show_answer
-    from gxsim.commands.capacity.explain.explain import explain as explain_pod
-    from gxsim.commands.capacity.explain.report import explain_answer
-
     case = resolve_case(filename, loading)
     case = edits.made_to(case, view, loading)
     explained = explain_pod(case, view.in_namespace(pod), node, at=at)

@@ -16,6 +16,17 @@ from gxsim.cli.common.view import View, with_view
 from gxsim.util.output_folder import OutputFolder
 from gxsim.util.output_record import PLAN_FILES, REPORT_FILES
 from gxsim.util.progress import SIMULATE, step
+lazy from gxsim.analysis.gaps.assumed_cluster import lacks_nodes
+lazy from gxsim.analysis.inputs.input_date import find_input_date
+lazy from gxsim.cli.common.answers import preview_findings
+lazy from gxsim.commands.capacity.forecast.dates import parse_start
+lazy from gxsim.commands.capacity.forecast.demand import forecast_demand
+lazy from gxsim.commands.capacity.forecast.forecast import forecast as run_forecast
+lazy from gxsim.commands.capacity.forecast.question import parse_plan_question, split_dated
+lazy from gxsim.commands.capacity.forecast.report.demand import demand_forecast_answer
+lazy from gxsim.commands.capacity.forecast.report.forecast_plot import write_chart
+lazy from gxsim.commands.capacity.forecast.report.screen import forecast_answer
+lazy from gxsim.report.common.gaps import explain_gaps
 
 
 @with_loading(without=["scheduler_config"])
@@ -102,23 +113,12 @@ def forecast(
 
     Exits with 0 even if something fills up.
     """
-    from gxsim.analysis.gaps.assumed_cluster import lacks_nodes
-    from gxsim.analysis.inputs.input_date import find_input_date
-    from gxsim.cli.common.answers import preview_findings
-    from gxsim.commands.capacity.forecast.dates import parse_start
-    from gxsim.commands.capacity.forecast.forecast import forecast as run_forecast
-    from gxsim.commands.capacity.forecast.question import parse_plan_question, split_dated
-    from gxsim.commands.capacity.forecast.report.screen import forecast_answer
-
     first_day = parse_start(start)
     undated, dated = split_dated(edits.given)
     case = load_scenario(scenario, filename, loading)
     case = Edits(undated).made_to(case, view, loading)
     needs_nodes = any((load, plot, suite, loading.strict))
     if (growth or any(dated.values())) and lacks_nodes(case) and not needs_nodes:
-        from gxsim.commands.capacity.forecast.demand import forecast_demand
-        from gxsim.commands.capacity.forecast.report.demand import demand_forecast_answer
-
         question = parse_plan_question(
             growth or (),
             changes=dated,
@@ -159,8 +159,5 @@ def forecast(
     preview_findings(result, view)
     answer = forecast_answer(result)
     if plot is not None:
-        from gxsim.commands.capacity.forecast.report.forecast_plot import write_chart
-        from gxsim.report.common.gaps import explain_gaps
-
         write_chart(result, explain_gaps(answer).verdict_line, plot)
     show_capacity(result, answer, case, out, view)

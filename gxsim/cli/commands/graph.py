@@ -8,8 +8,16 @@ import typer
 from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.loading import load_scenario, with_loading
-from gxsim.cli.common.output import MoreFiles, ScenarioName
+from gxsim.cli.common.output import MoreFiles, ScenarioName, echo
 from gxsim.cli.common.view import Format, View, with_view
+lazy from gxsim.cli.common.answers import show_answer
+lazy from gxsim.commands.report.render import render
+lazy from gxsim.commands.traffic.graph.graph import graph as build_graph
+lazy from gxsim.commands.traffic.graph.report.model_lines import model_lines
+lazy from gxsim.commands.traffic.graph.report.plot import build_drawing, dot_lines, figure
+lazy from gxsim.model.base.notes import ABOUT_SERVICES
+lazy from gxsim.report.charts.picture_file import picture_bytes, write_picture
+lazy from gxsim.report.common.caveats import input_gaps
 
 
 @with_loading(without=["scheduler_config", "no_autoscaling"])
@@ -34,22 +42,11 @@ def graph(
     Combines those in the Model with those inferred from host names in the manifests. --prometheus adds the calls that
     OpenTelemetry, Istio or Linkerd have observed. No nodes are required.
     """
-    from gxsim.cli.common.answers import show_answer
-    from gxsim.cli.common.output import echo
-    from gxsim.commands.report.render import render
-    from gxsim.commands.traffic.graph.graph import graph as build_graph
-    from gxsim.commands.traffic.graph.report.model_lines import model_lines
-    from gxsim.model.base.notes import ABOUT_SERVICES
-    from gxsim.report.charts.picture_file import picture_bytes, write_picture
-    from gxsim.report.common.caveats import input_gaps
-
     case = load_scenario(scenario, filename, loading)
     case = edits.made_to(case, view, loading)
     answer = build_graph(case, namespace=view.namespace)
     output, verbose = view.output, view.verbose
     if plot is not None or output in ("dot", "svg"):
-        from gxsim.commands.traffic.graph.report.plot import build_drawing, dot_lines, figure
-
         drawing = build_drawing(answer, verbose=verbose)
         if plot is not None:
             write_picture(lambda: figure(drawing), plot)

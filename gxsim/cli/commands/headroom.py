@@ -18,6 +18,13 @@ from gxsim.cli.common.view import View, with_view
 from gxsim.util.output_folder import OutputFolder
 from gxsim.util.output_record import PLAN_FILES, REPORT_FILES
 from gxsim.util.progress import SIMULATE, step
+lazy from gxsim.analysis.gaps.assumed_cluster import lacks_nodes
+lazy from gxsim.analysis.inputs.case import resolve_case
+lazy from gxsim.cli.common.answers import preview_findings
+lazy from gxsim.commands.capacity.headroom.demand import summarise_demand
+lazy from gxsim.commands.capacity.headroom.headroom import headroom as find_headroom
+lazy from gxsim.commands.capacity.headroom.report.demand import demand_answer
+lazy from gxsim.commands.capacity.headroom.report.screen import headroom_answer
 
 
 @with_loading()
@@ -61,19 +68,10 @@ def headroom(
 
     Exits with 0 even if nothing fits.
     """
-    from gxsim.analysis.gaps.assumed_cluster import lacks_nodes
-    from gxsim.analysis.inputs.case import resolve_case
-    from gxsim.cli.common.answers import preview_findings
-    from gxsim.commands.capacity.headroom.headroom import headroom as find_headroom
-    from gxsim.commands.capacity.headroom.report.screen import headroom_answer
-
     case = resolve_case(filename, loading)
     changed = edits.made_to(case, view, loading)
     needs_nodes = any((podspec, workload, mix, tenant, buy, growth, by, sort_by, usage, suite, loading.strict))
     if lacks_nodes(changed) and not needs_nodes:
-        from gxsim.commands.capacity.headroom.demand import summarise_demand
-        from gxsim.commands.capacity.headroom.report.demand import demand_answer
-
         demand = summarise_demand(changed, view.namespace, ignore_quota=ignore_quota)
         show_capacity(demand, demand_answer(demand), case, out, view)
         return

@@ -9,6 +9,10 @@ from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.loading import with_loading
 from gxsim.cli.common.output import MoreFiles
 from gxsim.errors import ScenarioError
+lazy from gxsim.cli.common.answers import show_summary
+lazy from gxsim.commands.inputs.init.report.scaffold import init as write_starter
+lazy from gxsim.commands.inputs.init.report.scaffold import write_examples
+lazy from gxsim.commands.inputs.init.report.screen import examples_answer, starter_answer
 
 
 @with_loading(without=["no_autoscaling"])
@@ -29,11 +33,6 @@ def init(
     The Model has commented examples for what manifests lack, such as usage and growth. The Scenario simulates a node
     failure. The Suite has commented recovery targets. JSON Schemas give editors completion and validation.
     """
-    from gxsim.cli.common.answers import show_summary
-    from gxsim.commands.inputs.init.report.scaffold import init as write_starter
-    from gxsim.commands.inputs.init.report.scaffold import write_examples
-    from gxsim.commands.inputs.init.report.screen import examples_answer, starter_answer
-
     if examples and not filename:
         show_summary(examples_answer(write_examples(out, force=force)))
         return

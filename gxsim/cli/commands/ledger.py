@@ -8,9 +8,13 @@ import typer
 from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.loading import load_scenario, with_loading
-from gxsim.cli.common.output import MoreFiles, Runs, ScenarioName
+from gxsim.cli.common.output import MoreFiles, Runs, ScenarioName, echo
 from gxsim.cli.common.view import Format, View, with_view
 from gxsim.util.progress import SIMULATE, step
+lazy from gxsim.cli.common.answers import show_answer
+lazy from gxsim.commands.report.render import render
+lazy from gxsim.commands.traffic.ledger.ledger import ledger as simulate_ledger
+lazy from gxsim.report.sections.channel_grids import latency_caveats
 
 
 @with_loading(without=["scheduler_config"])
@@ -57,12 +61,6 @@ def ledger(
 
     The Model must describe the channels under spec.ledgers. Capacity and mean latency are given as ranges.
     """
-    from gxsim.cli.common.answers import show_answer
-    from gxsim.cli.common.output import echo
-    from gxsim.commands.report.render import render
-    from gxsim.commands.traffic.ledger.ledger import ledger as simulate_ledger
-    from gxsim.report.sections.channel_grids import latency_caveats
-
     case = load_scenario(scenario, filename, loading)
     case = edits.made_to(case, view, loading)
     with step(SIMULATE, "runs" if runs > 1 else "ledger") as all_runs:

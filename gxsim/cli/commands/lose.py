@@ -1,7 +1,7 @@
 """``gxsim lose``: simulate the failure of a node, zone or workload."""
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Annotated
+from typing import Annotated
 
 import typer
 
@@ -18,9 +18,15 @@ from gxsim.util.output_folder import OutputFolder
 from gxsim.util.output_record import AFTER, FIX_FILES, REPORT_FILES
 from gxsim.util.progress import SIMULATE, announce_verdict, step
 from gxsim.util.shell_command import command_words
-
-if TYPE_CHECKING:
-    from gxsim.commands.failures.lose.result import LossAnswer
+lazy from gxsim.analysis.inputs.case import resolve_case
+lazy from gxsim.cli.common.answers import previewing_findings, show_answer
+lazy from gxsim.commands.failures.lose.immediate_impact import ImmediateImpact
+lazy from gxsim.commands.failures.lose.lose import lose as simulate_failure
+lazy from gxsim.commands.failures.lose.result import LossAnswer
+lazy from gxsim.commands.report.render import render
+lazy from gxsim.commands.report.run_files import build_loss_contents
+lazy from gxsim.loader.snapshot.missing_nodes import MissingNodes
+lazy from gxsim.report.page.files import list_inputs, summary
 
 OUT_HELP = "Write report.html, result.json, tables, the fixes as patches, and the snapshot after.json."
 RECLAIM_HELP = "Reclaim the nodes after a Spot notice, or crash them (default: reclaim if -l names a Spot label)."
@@ -68,13 +74,6 @@ def lose(
     --fail-on error, background workloads that only pause do not count. With recovery targets, an outage that is met
     or accepted passes, and a violated or undecided target fails.
     """
-    from gxsim.analysis.inputs.case import resolve_case
-    from gxsim.cli.common.answers import previewing_findings, show_answer
-    from gxsim.commands.failures.lose.immediate_impact import ImmediateImpact
-    from gxsim.commands.failures.lose.lose import lose as simulate_failure
-    from gxsim.commands.report.render import render
-    from gxsim.loader.snapshot.missing_nodes import MissingNodes
-
     if not targets and not selector:
         raise typer.BadParameter("name a TARGET, or select nodes with -l")
     after = AfterOptions(by, sort_by, out)
@@ -133,9 +132,6 @@ def lose(
 
 def _write_report(result: LossAnswer, out: OutputFolder, snapshot: dict[str, str]) -> None:
     """Write the page, tables and patches that ``gxsim run`` would write for the same failure."""
-    from gxsim.commands.report.run_files import build_loss_contents
-    from gxsim.report.page.files import list_inputs, summary
-
     contents = build_loss_contents(result)
     texts = contents.texts | snapshot
     out.write(texts, list_inputs(result.case))

@@ -10,6 +10,11 @@ from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.loading import with_loading
 from gxsim.cli.common.output import Files
 from gxsim.cli.common.view import View, with_view
+lazy from gxsim.analysis.inputs.case import resolve_case
+lazy from gxsim.cli.common.answers import show_answer
+lazy from gxsim.commands.capacity.optimise.optimise import optimise as optimise_placement
+lazy from gxsim.commands.capacity.optimise.report import optimise_answer, patches_text
+lazy from gxsim.util.atomic_write import write_file
 
 
 @with_loading(without=["no_autoscaling"])
@@ -35,12 +40,6 @@ def optimise(
 
     Exits with 0 even if the placement can be improved.
     """
-    from gxsim.analysis.inputs.case import resolve_case
-    from gxsim.cli.common.answers import show_answer
-    from gxsim.commands.capacity.optimise.optimise import optimise as optimise_placement
-    from gxsim.commands.capacity.optimise.report import optimise_answer, patches_text
-    from gxsim.util.atomic_write import write_file
-
     case = resolve_case(filename, loading)
     case = edits.made_to(case, view, loading)
     result = optimise_placement(case, goal=goal, patches=patches is not None)

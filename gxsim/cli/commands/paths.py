@@ -8,10 +8,16 @@ import typer
 from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.loading import load_scenario, with_loading
-from gxsim.cli.common.output import MoreFiles, Runs, ScenarioName
+from gxsim.cli.common.output import MoreFiles, Runs, ScenarioName, echo
 from gxsim.cli.common.targets import Objectives
 from gxsim.cli.common.view import View, with_view
 from gxsim.util.progress import SIMULATE, step
+lazy from gxsim.analysis.latency.request_load import complete_before_load
+lazy from gxsim.cli.common.answers import preview_findings, show_answer
+lazy from gxsim.commands.report.render import render
+lazy from gxsim.commands.traffic.paths.paths import paths as simulate_paths
+lazy from gxsim.report.charts.picture_file import check_picture, write_picture
+lazy from gxsim.report.common.model_file import model_file_lines
 
 ADVISE_HELP = "Also try local routing and check the fixes against every other failure and drain, or skip the fixes."
 
@@ -50,14 +56,6 @@ def paths(
     --remove-node or another change, the requests meet the changed cluster once it has settled. The objectives of a
     Suite or Scenario, such as p99(all) < 600ms, are shown beside their values.
     """
-    from gxsim.analysis.latency.request_load import complete_before_load
-    from gxsim.cli.common.answers import preview_findings, show_answer
-    from gxsim.cli.common.output import echo
-    from gxsim.commands.report.render import render
-    from gxsim.commands.traffic.paths.paths import paths as simulate_paths
-    from gxsim.report.charts.picture_file import check_picture, write_picture
-    from gxsim.report.common.model_file import model_file_lines
-
     if plot is not None:
         check_picture(plot)
     case = load_scenario(scenario, filename, loading)

@@ -9,6 +9,10 @@ from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.loading import with_loading
 from gxsim.cli.common.output import Files
 from gxsim.cli.common.view import View, with_view
+lazy from gxsim.analysis.inputs.case import resolve_case
+lazy from gxsim.analysis.placement.place import place as place_pods
+lazy from gxsim.cli.common.answers import show_answer
+lazy from gxsim.commands.capacity.place.report import place_answer
 
 
 @with_loading()
@@ -32,11 +36,6 @@ def place(
 
     Exits with 1 if a pod is Pending or rejected, or if a Placement overfills a node.
     """
-    from gxsim.analysis.inputs.case import resolve_case
-    from gxsim.analysis.placement.place import place as place_pods
-    from gxsim.cli.common.answers import show_answer
-    from gxsim.commands.capacity.place.report import place_answer
-
     case = resolve_case(filename, loading)
     placed = place_pods(edits.made_to(case, view, loading), seed=seed)
     changed = placed.find_changed_workloads(case) if edits.flags else set()

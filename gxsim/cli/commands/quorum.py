@@ -10,6 +10,9 @@ from gxsim.cli.common.loading import load_scenario, with_loading
 from gxsim.cli.common.output import MoreFiles, ScenarioName
 from gxsim.cli.common.view import View, with_view
 from gxsim.util.progress import SIMULATE, step
+lazy from gxsim.cli.common.answers import show_answer
+lazy from gxsim.commands.failures.quorum.quorum import quorum as check_quorum
+lazy from gxsim.commands.report.render import render
 
 
 @with_loading(without=["scheduler_config"])
@@ -30,10 +33,6 @@ def quorum(
     Checks the consensusGroups of the Model and the datastores recognised by image against each node, zone,
     region and declared failure domain. If a Scenario has faults, it shows each group at its worst moment.
     """
-    from gxsim.cli.common.answers import show_answer
-    from gxsim.commands.failures.quorum.quorum import quorum as check_quorum
-    from gxsim.commands.report.render import render
-
     with step(SIMULATE, "elections"):
         case = load_scenario(scenario, filename, loading)
         case = edits.made_to(case, view, loading)

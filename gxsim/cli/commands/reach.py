@@ -10,6 +10,9 @@ from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.loading import load_scenario, with_loading
 from gxsim.cli.common.output import MoreFiles, ScenarioName
 from gxsim.cli.common.view import View, with_view
+lazy from gxsim.cli.common.answers import show_answer
+lazy from gxsim.commands.traffic.reach.reach import reach as ask
+lazy from gxsim.commands.traffic.reach.report import reach_answer
 
 PARTY = "a workload, svc/NAME, a pod, node/NAME, an IP address, a CIDR or outside"
 
@@ -41,10 +44,6 @@ def reach(
 
     Exits with 1 if the connection is denied, an expectation fails, or the answer is unknown.
     """
-    from gxsim.cli.common.answers import show_answer
-    from gxsim.commands.traffic.reach.reach import reach as ask
-    from gxsim.commands.traffic.reach.report import reach_answer
-
     case = load_scenario(scenario, filename, loading)
     case = edits.made_to(case, view, loading)
     answer = ask(case, source, target, port, namespace=view.namespace, expect=expect)

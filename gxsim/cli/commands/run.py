@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated
+from typing import Annotated
 
 import typer
 
@@ -21,11 +21,19 @@ from gxsim.util.output_folder import OutputFolder
 from gxsim.util.output_record import AFTER, DATA_FILES, FIX_FILES, REPORT_FILES
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.shell_command import command_words
-
-if TYPE_CHECKING:
-    from gxsim.analysis.scenario.result import Result
-    from gxsim.loader.case import Case
-    from gxsim.report.common.answer import Answer
+lazy from gxsim.analysis.scenario.replay import replay
+lazy from gxsim.analysis.scenario.result import Result
+lazy from gxsim.cli.common.answers import preview_findings, show_answer
+lazy from gxsim.commands.failures.run.report.page.openmetrics import check_export, export_lines, write_openmetrics
+lazy from gxsim.commands.failures.run.report.screen import quiet_answer, run_answer
+lazy from gxsim.commands.failures.run.run import run as run_scenario
+lazy from gxsim.commands.report.capacity_page import capacity_files
+lazy from gxsim.commands.report.render import render
+lazy from gxsim.commands.report.run_files import run_files
+lazy from gxsim.loader.case import Case
+lazy from gxsim.report.common.answer import Answer, Essential
+lazy from gxsim.report.common.block import Foot
+lazy from gxsim.report.page import files
 
 OUT_HELP = "Write report.html and tables here (default: out/NAME, or out/NAME-changed after a change)."
 OUT_HELP += " If given, the folder also gets the plan with its patches, and the snapshot after.json."
@@ -66,11 +74,6 @@ def run(
 
     Exits with 1 if an expectation fails in any run. With -n, only that namespace and cluster-wide objects count.
     """
-    from gxsim.cli.common.answers import preview_findings
-    from gxsim.commands.failures.run.run import run as run_scenario
-    from gxsim.commands.report.run_files import run_files
-    from gxsim.report.page import files
-
     case = load_scenario(scenario, filename, loading)
     case = edits.made_to(case, view, loading)
     report_files = REPORT_FILES if report else DATA_FILES
@@ -91,8 +94,6 @@ def run(
     if folder is not None:
         folder.check([*report_files, *fix_files, *([AFTER] if out else [])], files.list_inputs(case))
     if openmetrics is not None:
-        from gxsim.commands.failures.run.report.page.openmetrics import check_export, export_lines, write_openmetrics
-
         check_export(case, openmetrics, match or ())
     elif match:
         raise ScenarioError("--match", "selects the series of --openmetrics; add --openmetrics FILE")
@@ -127,14 +128,6 @@ def run(
 
 def _run_replay(case: Case, view: View, seed: int | None, out: OutputFolder | None, *, has_page: bool) -> bool:
     """Replay *case*, print the answer and write it to *out*, if given. Return True if every expectation holds."""
-    from gxsim.analysis.scenario.replay import replay
-    from gxsim.cli.common.answers import show_answer
-    from gxsim.commands.report.capacity_page import capacity_files
-    from gxsim.commands.report.render import render
-    from gxsim.report.common.answer import Essential
-    from gxsim.report.common.block import Foot
-    from gxsim.report.page import files
-
     result = replay(case, seed=seed, namespace=view.namespace)
     answer = render(result)
     if out is not None:
@@ -158,8 +151,6 @@ def _missing_scenario(case: Case, inputs: Sequence[str]) -> ScenarioError:
 
 def build_answer(result: Result, view: View) -> Answer:
     """Report the *result* of a run as *view* asks for it."""
-    from gxsim.commands.failures.run.report.screen import quiet_answer, run_answer
-
     with_fixes = not (view.quiet or view.is_data)
     answer = run_answer(result, namespace=view.namespace, with_fixes=with_fixes)
     return quiet_answer(result, answer) if view.quiet and not view.is_data else answer
@@ -167,10 +158,6 @@ def build_answer(result: Result, view: View) -> Answer:
 
 def print_answer(answer: Answer, view: View, *, written: str = "") -> None:
     """Print the *answer* of a run. *written* says where its files are."""
-    from gxsim.cli.common.answers import show_answer
-    from gxsim.report.common.answer import Essential
-    from gxsim.report.common.block import Foot
-
     if written and view.is_terminal and not view.quiet:
         answer = replace(answer, foot=answer.foot + Foot(more=[Essential(f"Written: {written}")]))
     show_answer(answer, view)

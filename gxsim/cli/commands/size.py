@@ -16,6 +16,10 @@ from gxsim.cli.common.targets import MaxDowntime, Suites
 from gxsim.cli.common.view import View, with_view
 from gxsim.util.output_folder import OutputFolder
 from gxsim.util.output_record import AFTER, FIX_FILES, REPORT_FILES
+lazy from gxsim.cli.common.answers import preview_findings
+lazy from gxsim.commands.capacity.size.report.screen import size_answer
+lazy from gxsim.commands.capacity.size.size import size as find_size
+lazy from gxsim.report.charts.picture_file import write_picture
 
 
 @with_loading()
@@ -78,10 +82,6 @@ def size(
 
     Exits with 1 if no number of these nodes lets all pods run within the limits of their node pools.
     """
-    from gxsim.cli.common.answers import preview_findings
-    from gxsim.commands.capacity.size.report.screen import size_answer
-    from gxsim.commands.capacity.size.size import size as find_size
-
     changes = edits.changes(view.in_namespace)
     changes["grow"] = edits.given["grow"]  # the nodes are shared, so -n does not limit growth
     result = find_size(
@@ -102,8 +102,6 @@ def size(
     )
     preview_findings(result, view)
     if plot is not None:
-        from gxsim.report.charts.picture_file import write_picture
-
         write_picture(result.plot, plot)
     sized_case = result.case
     assert sized_case is not None

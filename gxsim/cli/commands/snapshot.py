@@ -7,16 +7,29 @@ from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any
+from typing import Annotated, Any
 
 import typer
 
 from gxsim.cli.common.live import Context, Kubeconfig
 from gxsim.cli.common.output import echo, stopped_code
 from gxsim.report.progress import without_progress
-
-if TYPE_CHECKING:
-    from gxsim.model.k8s.snapshot_header import SnapshotHeader
+lazy from gxsim.cli.common.answers import show_summary
+lazy from gxsim.commands.inputs.snapshot.exported_files import read_exported_objects
+lazy from gxsim.commands.inputs.snapshot.kubectl import Connection
+lazy from gxsim.commands.inputs.snapshot.live import list_cluster
+lazy from gxsim.commands.inputs.snapshot.report import snapshot_answer
+lazy from gxsim.commands.inputs.snapshot.same_answers import build_snapshot
+lazy from gxsim.commands.inputs.snapshot.snapshot_file import (
+    check_name,
+    read_names,
+    write_file,
+    write_names,
+    write_stream,
+)
+lazy from gxsim.model.k8s.snapshot_header import SnapshotHeader
+lazy from gxsim.util.atomic_write import check_output_file
+lazy from gxsim.util.units import duration_s
 
 STDOUT = "-"
 
@@ -64,10 +77,6 @@ def snapshot(
     Runs read-only commands through your kubectl. Secrets are not read. From ConfigMaps, only references to Services
     are kept. Other text that could be a credential is redacted. To replace names too, use --anonymise.
     """
-    from gxsim.commands.inputs.snapshot.exported_files import read_exported_objects
-    from gxsim.commands.inputs.snapshot.kubectl import Connection
-    from gxsim.commands.inputs.snapshot.live import list_cluster
-
     if filename and (context or namespace or kubeconfig):
         raise typer.BadParameter("-f cannot be combined with --kubeconfig, --context or --namespace")
     if names and not anonymise:
@@ -90,8 +99,6 @@ def snapshot(
 
 
 def _parse_timeout(text: str) -> float:
-    from gxsim.util.units import duration_s
-
     with suppress(ValueError):
         if 0 < (timeout_s := duration_s(text)) < math.inf:
             return timeout_s
@@ -100,9 +107,6 @@ def _parse_timeout(text: str) -> float:
 
 def _check_outputs(path: Path | None, names: Path | None, inputs: list[Path]) -> None:
     """Reject unusable output files before the cluster is contacted."""
-    from gxsim.commands.inputs.snapshot.snapshot_file import check_name
-    from gxsim.util.atomic_write import check_output_file
-
     if names and path and os.path.realpath(names) == os.path.realpath(path):
         raise typer.BadParameter(f"FILE and --names are both {path}; choose different files")
     if path:
@@ -126,11 +130,6 @@ def _save(
     *inputs* are the files that the objects come from, if any. Credentials are redacted unless *keep_values* is set.
     With *anonymise*, the mapping file *names* is read and updated.
     """
-    from gxsim.cli.common.answers import show_summary
-    from gxsim.commands.inputs.snapshot.report import snapshot_answer
-    from gxsim.commands.inputs.snapshot.same_answers import build_snapshot
-    from gxsim.commands.inputs.snapshot.snapshot_file import read_names, write_file, write_names, write_stream
-
     known = read_names(names) if names else {}
     built = build_snapshot(objects, origin, inputs, anonymise=anonymise, known_names=known, keep_values=keep_values)
     objects, header = built.objects, built.header

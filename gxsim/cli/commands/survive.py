@@ -5,7 +5,7 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated
+from typing import Annotated
 
 import typer
 
@@ -24,12 +24,29 @@ from gxsim.util.output_record import EXCEPTIONS, FIX_FILES, PAGE, PLAN, REPORT_F
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.shell_command import command_words
 from gxsim.util.units import counted
-
-if TYPE_CHECKING:
-    from gxsim.analysis.advice.whole_plan import WholePlan
-    from gxsim.commands.failures.survive.result import Survival
-    from gxsim.commands.failures.survive.written_plan import WrittenPlan
-    from gxsim.loader.case import Case
+lazy from gxsim.analysis.advice.whole_plan import WholePlan
+lazy from gxsim.analysis.inputs.case import resolve_case
+lazy from gxsim.cli.common.answers import preview_findings, show_answer
+lazy from gxsim.commands.failures.survive.report.drift import drift_caveats
+lazy from gxsim.commands.failures.survive.report.page import survive_files
+lazy from gxsim.commands.failures.survive.report.plan_summary import with_plan_summary
+lazy from gxsim.commands.failures.survive.report.score import badge_svg
+lazy from gxsim.commands.failures.survive.report.screen import survive_answer
+lazy from gxsim.commands.failures.survive.report.written_plan import (
+    exception_instructions,
+    plan_files,
+    with_instructions,
+    with_written_plan,
+)
+lazy from gxsim.commands.failures.survive.result import Survival
+lazy from gxsim.commands.failures.survive.survive import survive as simulate_failures
+lazy from gxsim.commands.failures.survive.written_plan import WrittenPlan, compare_plan, write_plan
+lazy from gxsim.commands.studies.fleet.fleet import analyse_fleet
+lazy from gxsim.commands.studies.fleet.report import fleet_answer
+lazy from gxsim.loader.case import Case
+lazy from gxsim.loader.snapshot.missing_nodes import MissingNodes
+lazy from gxsim.report.common.block import Foot
+lazy from gxsim.report.page.files import list_inputs
 
 CLUSTERS_HELP = "One file or folder per cluster, to compare several. Files given with -f are added to each."
 SCORE_HELP = "Compute the score (default: unless the cluster is large)."
@@ -78,11 +95,6 @@ def survive(
     With recovery targets, an outage that is met or accepted passes, and a violated or undecided target fails.
     Exits with 2 if one of several clusters cannot be analysed.
     """
-    from gxsim.analysis.inputs.case import resolve_case
-    from gxsim.cli.common.answers import preview_findings
-    from gxsim.commands.failures.survive.survive import survive as simulate_failures
-    from gxsim.loader.snapshot.missing_nodes import MissingNodes
-
     if not clusters and not filename:
         raise typer.BadParameter("give a cluster with -f FILE or --live, or several as in: survive a.json b.json")
     names = list(dict.fromkeys(map(str, clusters or ())))
@@ -140,18 +152,12 @@ def survive(
         },
     )[1:]
     if badge:
-        from gxsim.commands.failures.survive.report.score import badge_svg
-
         write_file(badge, [badge_svg(result.score).encode()])
     written, whole = None, None
     if out and result.planning:
-        from gxsim.commands.failures.survive.written_plan import write_plan
-
         result = result.with_step_names()
         written = write_plan(result, most=max_losses)
     elif advise and result.planning and not (view.quiet or view.is_data):
-        from gxsim.commands.failures.survive.written_plan import compare_plan
-
         whole = compare_plan(result, most=max_losses)
     _show_cluster(result, view, options=options, out=out.path if out else None, whole=whole, written=written)
     if out:
@@ -179,22 +185,13 @@ def _show_cluster(
     written: WrittenPlan | None,
 ) -> None:
     """Print the report on one cluster. With quiet or machine-readable output, warnings go to standard error."""
-    from gxsim.cli.common.answers import show_answer
-    from gxsim.commands.failures.survive.report.drift import drift_caveats
-    from gxsim.commands.failures.survive.report.screen import survive_answer
-    from gxsim.report.common.block import Foot
-
     answer = survive_answer(result, options=options, with_fixes=not (view.quiet or view.is_data))
     drift = [*drift_caveats(result.drift)]
     if written and out:
-        from gxsim.commands.failures.survive.report.written_plan import with_instructions, with_written_plan
-
         answer = with_written_plan(answer, written, options, out)
         if _shows_instructions(view):
             answer = with_instructions(answer, written, out)
     elif whole and result.plan:
-        from gxsim.commands.failures.survive.report.plan_summary import with_plan_summary
-
         answer = with_plan_summary(answer, result.plan, whole, options)
     if written or whole:
         answer = replace(answer, foot=Foot(assumed=drift) + answer.foot)
@@ -205,10 +202,6 @@ def _show_cluster(
 
 
 def _write_report(result: Survival, written: WrittenPlan | None, out: OutputFolder, case: Case) -> None:
-    from gxsim.commands.failures.survive.report.page import survive_files
-    from gxsim.commands.failures.survive.report.written_plan import plan_files
-    from gxsim.report.page.files import list_inputs
-
     texts = survive_files(result, written) | (plan_files(result, written) if written else {})
     out.write(texts, list_inputs(case))
     named = [str(out.path / name) for name in (PAGE, PLAN) if name in texts]
@@ -221,8 +214,6 @@ def _shows_instructions(view: View) -> bool:
 
 
 def _echo_instructions(written: WrittenPlan, folder: Path) -> None:
-    from gxsim.commands.failures.survive.report.written_plan import exception_instructions
-
     echo_source_instructions(written.change, folder)
     for sentence in exception_instructions(written, folder):
         echo(sentence, err=True)
@@ -237,10 +228,6 @@ def _show_fleet(
     max_failures: int,
 ) -> list[Survival]:
     """Print one row per cluster, and return their results. Raises ScenarioError if any cannot be analysed."""
-    from gxsim.cli.common.answers import show_answer
-    from gxsim.commands.studies.fleet.fleet import analyse_fleet
-    from gxsim.commands.studies.fleet.report import fleet_answer
-
     now_unix_s = datetime.now(UTC).timestamp()
     result = analyse_fleet(
         names, load, partial(simulate, sizes=1, zones=True), now_unix_s=now_unix_s, most=max_failures

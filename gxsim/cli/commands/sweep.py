@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated
+from typing import Annotated
 
 import typer
 
@@ -16,10 +16,21 @@ from gxsim.errors import ScenarioError
 from gxsim.util.output_folder import OutputFolder
 from gxsim.util.output_record import REPORT_FILES
 from gxsim.util.progress import LOAD, step
-
-if TYPE_CHECKING:
-    from gxsim.commands.studies.sweep.plan import StudyPlan
-    from gxsim.commands.studies.sweep.results import Sweep
+lazy from gxsim.cli.common.answers import show_answer
+lazy from gxsim.commands.failures.availability.report.page import availability_files
+lazy from gxsim.commands.failures.run.run import run
+lazy from gxsim.commands.report.render import render
+lazy from gxsim.commands.report.run_files import run_files
+lazy from gxsim.commands.studies.sweep.plan import ASSUMED_FILE, StudyPlan, build_plan
+lazy from gxsim.commands.studies.sweep.report.measure_values import format_amount
+lazy from gxsim.commands.studies.sweep.report.page import sweep_files
+lazy from gxsim.commands.studies.sweep.results import Sweep
+lazy from gxsim.commands.studies.sweep.store import FILE
+lazy from gxsim.commands.studies.sweep.sweep import run_plan
+lazy from gxsim.report.charts.picture_file import check_picture, write_picture
+lazy from gxsim.report.common.answer import Essential
+lazy from gxsim.report.page import files
+lazy from gxsim.report.page.files import list_inputs, summary
 
 
 @with_loading(without=["scheduler_config", "no_autoscaling"])
@@ -52,11 +63,6 @@ def sweep(
     Every point of the Study uses the same seeds, and each run is saved as it finishes. The result never sets exit
     code 1. If a run fails, the others still finish and the exit code is 2.
     """
-    from gxsim.commands.studies.sweep.plan import ASSUMED_FILE, build_plan
-    from gxsim.commands.studies.sweep.sweep import run_plan
-    from gxsim.report.charts.picture_file import check_picture
-    from gxsim.report.page import files
-
     if not (study or filename):
         raise typer.BadParameter("give a Study, or a scenario with -f")
     if point is not None and (plot or resume or jobs or dask):
@@ -82,12 +88,6 @@ def sweep(
 
 def _show(result: Sweep, folder: OutputFolder, plot: Path | None, view: View) -> None:
     """Write and print *result*. Then raise ScenarioError if a run failed."""
-    from gxsim.cli.common.answers import show_answer
-    from gxsim.commands.report.render import render
-    from gxsim.commands.studies.sweep.report.page import sweep_files
-    from gxsim.report.charts.picture_file import write_picture
-    from gxsim.report.page.files import list_inputs, summary
-
     texts = sweep_files(result)
     folder.write(texts, list_inputs(result.plan.given.case))
     if result.resumed:
@@ -106,16 +106,6 @@ def _show(result: Sweep, folder: OutputFolder, plot: Path | None, view: View) ->
 
 def _run_point(plan: StudyPlan, point: int, out: OutputFolder | None, view: View) -> None:
     """Simulate one *point* of the study and print its report. Write its files to the folder *out* if one is given."""
-    from gxsim.cli.common.answers import show_answer
-    from gxsim.commands.failures.availability.report.page import availability_files
-    from gxsim.commands.failures.run.run import run
-    from gxsim.commands.report.render import render
-    from gxsim.commands.report.run_files import run_files
-    from gxsim.commands.studies.sweep.report.measure_values import format_amount
-    from gxsim.commands.studies.sweep.store import FILE
-    from gxsim.report.common.answer import Essential
-    from gxsim.report.page import files
-
     if out and (out.path / FILE).exists():
         raise ScenarioError(str(out.path), "contains the results of a study; choose another folder for this run")
     case = plan.case(point)

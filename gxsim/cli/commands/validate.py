@@ -10,6 +10,12 @@ from gxsim.cli.common.view import View, with_view
 from gxsim.errors import ScenarioError
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.units import listed
+lazy from gxsim.cli.common.answers import show_answer
+lazy from gxsim.commands.report.render import render
+lazy from gxsim.commands.studies.validate.backtest.compare import are_snapshots, compare
+lazy from gxsim.commands.studies.validate.conformance import has_recordings
+lazy from gxsim.commands.studies.validate.conformance import validate as replay
+lazy from gxsim.loader.files.cache import shared_load_cache
 
 
 @with_view(has_namespaces=False)
@@ -37,10 +43,6 @@ def validate(
     Given two snapshots, simulates the node changes on the first and compares each pod with the second. Exits with 1 if
     a pod differs for no visible reason, or if a family of recordings is below its required agreement.
     """
-    from gxsim.commands.studies.validate.backtest.compare import are_snapshots
-    from gxsim.commands.studies.validate.conformance import has_recordings
-    from gxsim.loader.files.cache import shared_load_cache
-
     is_recorded = any(path.is_dir() for path in paths) and has_recordings(paths)  # a folder may hold both kinds
     with shared_load_cache():  # both calls read the files
         if not is_recorded and are_snapshots(paths):
@@ -53,10 +55,6 @@ def validate(
 
 def _compare(paths: list[Path], scheduler: Path | None, drained: str, view: View) -> None:
     """Compare the prediction from the first snapshot with the second, print the report, and exit with 0 or 1."""
-    from gxsim.cli.common.answers import show_answer
-    from gxsim.commands.report.render import render
-    from gxsim.commands.studies.validate.backtest.compare import compare
-
     with step(SIMULATE, "the change"):
         comparison = compare(paths[0], paths[1], scheduler=scheduler, drained=drained)
     show_answer(render(comparison), view)
@@ -65,10 +63,6 @@ def _compare(paths: list[Path], scheduler: Path | None, drained: str, view: View
 
 def _replay(paths: list[Path], view: View) -> None:
     """Check gxsim against the recordings in *paths*, print the report, and exit with 0 or 1. Raises ScenarioError."""
-    from gxsim.cli.common.answers import show_answer
-    from gxsim.commands.report.render import render
-    from gxsim.commands.studies.validate.conformance import validate as replay
-
     with step(SIMULATE, "recordings"):
         agreement = replay(paths)
     if not agreement.families:

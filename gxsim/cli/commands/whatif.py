@@ -13,6 +13,10 @@ from gxsim.cli.common.view import View, with_view
 from gxsim.util.output_folder import OutputFolder
 from gxsim.util.output_record import AFTER, PLAN_FILES
 from gxsim.util.progress import SIMULATE, step
+lazy from gxsim.cli.common.answers import preview_findings, show_answer
+lazy from gxsim.commands.changes.review.findings import check_fail_on
+lazy from gxsim.commands.changes.whatif.report.screen import whatif_answer
+lazy from gxsim.commands.changes.whatif.whatif import whatif as simulate_change
 
 
 @with_loading()
@@ -41,11 +45,6 @@ def whatif(
     rollout, or a recovery target is violated. --max-downtime allows shorter outages and fails on longer ones. With
     --fail-on never, it always exits with 0.
     """
-    from gxsim.cli.common.answers import preview_findings, show_answer
-    from gxsim.commands.changes.review.findings import check_fail_on
-    from gxsim.commands.changes.whatif.report.screen import whatif_answer
-    from gxsim.commands.changes.whatif.whatif import whatif as simulate_change
-
     check_fail_on(fail_on)
     changes = edits.changes(view.in_namespace)
     with step(SIMULATE, "the change"):

@@ -2,15 +2,15 @@
 
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated
+from typing import Annotated
 
 import typer
 
 from gxsim.cli.common.output import echo
-
-if TYPE_CHECKING:
-    from gxsim.analysis.edits.at_source import SourceChange
-    from gxsim.loader.case import Case
+lazy from gxsim.analysis.edits.at_source import SourceChange
+lazy from gxsim.analysis.remediation.second_replica import confirm_replicas
+lazy from gxsim.loader.case import Case
+lazy from gxsim.report.failures.source import source_instructions
 
 ConfirmedReplicas = Annotated[
     list[str] | None,
@@ -34,13 +34,9 @@ def with_confirmed_replicas(case: Case, names: Sequence[str] | None, namespace: 
     """Return *case* with the values of ``--confirm-replica``. Raises ScenarioError."""
     if not names:
         return case
-    from gxsim.analysis.remediation.second_replica import confirm_replicas
-
     return confirm_replicas(case, names, namespace)
 
 
 def echo_source_instructions(change: SourceChange, folder: Path) -> None:
-    from gxsim.report.failures.source import source_instructions
-
     for sentence in source_instructions(change, folder):
         echo(sentence, err=True)

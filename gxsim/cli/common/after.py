@@ -1,18 +1,19 @@
 """The options about the cluster after a failure or a change: ``--by``, ``--sort-by``, and the snapshot of ``--out``."""
 
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Annotated, NamedTuple
+from typing import Annotated, NamedTuple
 
 import typer
 
 from gxsim.cli.common.view import View
 from gxsim.util.output_folder import OutputFolder
-
-if TYPE_CHECKING:
-    from gxsim.analysis.after.final_state import HasFinalState
-    from gxsim.analysis.base.result import CommandResult
-    from gxsim.loader.case import Case
-    from gxsim.report.common.answer import Answer
+lazy from gxsim.analysis.after.final_state import HasFinalState
+lazy from gxsim.analysis.base.result import CommandResult
+lazy from gxsim.commands.report.folder_contents import after_file, build_plan_contents
+lazy from gxsim.loader.case import Case
+lazy from gxsim.report.capacity.totals_change import with_totals_change
+lazy from gxsim.report.common.answer import Answer
+lazy from gxsim.report.page.files import list_inputs
 
 KEYS_HELP = "pool, node, zone, namespace, workload, application or a label. A second key subdivides: pool,team."
 By = Annotated[
@@ -46,13 +47,9 @@ class AfterOptions(NamedTuple):
             return answer, {}
         final = result.final_state
         if self.wants_totals:
-            from gxsim.report.capacity.totals_change import with_totals_change
-
             answer = with_totals_change(answer, final.compare(self.by, namespace=view.namespace, sort_by=self.sort_by))
         if self.out is None:
             return answer, {}
-        from gxsim.commands.report.folder_contents import after_file
-
         return answer, after_file(final)
 
 
@@ -60,9 +57,6 @@ def write_changed_cluster(
     result: CommandResult, case: Case, snapshot: Mapping[str, str], out: OutputFolder
 ) -> list[str]:
     """Write the *snapshot* and the plan for *result*, which ends with *case*. Return lines on how to use them."""
-    from gxsim.commands.report.folder_contents import build_plan_contents
-    from gxsim.report.page.files import list_inputs
-
     plan = build_plan_contents(result, case, out.path)
     out.write({**snapshot, **plan.texts}, list_inputs(case))
     return [*(f"Written: {out.path / name}" for name in snapshot), *plan.instructions]

@@ -31,6 +31,7 @@ from gxsim.report.terminal import DEFAULT_WIDTH, Screen, terminal_lines, verdict
 from gxsim.report.text.terminal_table import line_text
 from gxsim.simulation.results.scope import NamespaceScope, unknown_namespace
 from gxsim.util.progress import watch_verdict
+lazy from gxsim.report.markdown import answer_markdown
 
 
 def show_answer(answer: Answer, view: View, *, reserved_lines: int = 0) -> None:
@@ -85,8 +86,6 @@ def _show_report(answer: Answer, view: View, row_filter: NamespaceFilter | None,
             echo(_cluster_wide_caveat(answer, view.namespace), err=True)
         _warn_about_input(answer, shows_headline=True)
     elif view.output == Format.markdown:
-        from gxsim.report.markdown import answer_markdown
-
         text = answer_markdown(answer, verbose=view.verbose, namespace=namespace, input_options=view.input_options)
         echo_text(text + "\n")
     else:

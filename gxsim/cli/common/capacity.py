@@ -1,18 +1,18 @@
 """The options that the capacity commands share."""
 
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Annotated
+from typing import Annotated
 
 import typer
 
 from gxsim.cli.common.output import echo
 from gxsim.cli.common.view import View
 from gxsim.util.output_folder import OutputFolder
-
-if TYPE_CHECKING:
-    from gxsim.commands.report.capacity_page import CapacityResult
-    from gxsim.loader.case import Case
-    from gxsim.report.common.answer import Answer
+lazy from gxsim.cli.common.answers import show_answer
+lazy from gxsim.commands.report.capacity_page import CapacityResult, build_capacity_contents
+lazy from gxsim.loader.case import Case
+lazy from gxsim.report.common.answer import Answer
+lazy from gxsim.report.page.files import list_inputs
 
 Growth = Annotated[
     list[str] | None,
@@ -30,14 +30,9 @@ def show_capacity(
     snapshot: Mapping[str, str] | None = None,
 ) -> None:
     """Print *answer*, and write the files of *result* and the *snapshot* into the folder *out* if one is given."""
-    from gxsim.cli.common.answers import show_answer
-
     if out is None:
         show_answer(answer, view)
         return
-    from gxsim.commands.report.capacity_page import build_capacity_contents  # start-up time
-    from gxsim.report.page.files import list_inputs
-
     texts, (location, *instructions) = build_capacity_contents(result, answer, case, out.path, snapshot or {})
     out.write(texts, list_inputs(case))  # before printing, which a closed pipe may cut short
     show_answer(answer, view, reserved_lines=1 + len(instructions))

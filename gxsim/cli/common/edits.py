@@ -4,7 +4,7 @@ from collections.abc import Callable
 from functools import wraps
 from inspect import Parameter
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any, NamedTuple
+from typing import Annotated, Any, NamedTuple
 
 import typer
 
@@ -12,9 +12,12 @@ from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.view import Command, View, parameters_of, set_parameters, with_options
 from gxsim.loader.render.options import MODEL_PREFIX, use_render_options
 from gxsim.util.shell_command import check_not_masked
-
-if TYPE_CHECKING:
-    from gxsim.loader.case import Case
+lazy from gxsim.analysis.base.change import Change
+lazy from gxsim.analysis.edits.plans import list_model_fields
+lazy from gxsim.analysis.edits.revisions import apply_changes
+lazy from gxsim.loader.case import Case
+lazy from gxsim.loader.node_pools.node_sets import split_prefix
+lazy from gxsim.loader.scenario.targets import is_cluster_scoped
 
 HELP = {  # in the order in which the changes are applied
     "add_node": "Add nodes: m6i.xlarge,count=2 or cpu=16,memory=64Gi, or copies of a node or pool/NAME. "
@@ -56,9 +59,6 @@ class Edits(NamedTuple):
 
     def changes(self, in_namespace: Callable[[str], str]) -> dict[str, Any]:
         """Return the arguments of ``whatif``, with workload names qualified by *in_namespace*."""
-        from gxsim.loader.node_pools.node_sets import split_prefix
-        from gxsim.loader.scenario.targets import is_cluster_scoped
-
         sets = []
         for text in self.given["set"]:
             names_nodes = split_prefix(text)[0] is not None
@@ -73,8 +73,6 @@ class Edits(NamedTuple):
         """Return *case* with the changes applied and rolled out."""
         if not self.flags:
             return case
-        from gxsim.analysis.edits.revisions import apply_changes
-
         return apply_changes(case, self.changes(view.in_namespace), loading.variables, strict=loading.strict)
 
 
@@ -106,9 +104,6 @@ def with_model_fields(command: Command) -> Command:
         model_fields = [text for text in assignments if text.startswith(MODEL_PREFIX)]
         planned = []
         if paths := arguments.get("apply"):
-            from gxsim.analysis.base.change import Change
-            from gxsim.analysis.edits.plans import list_model_fields
-
             planned = list_model_fields(Change("apply", str(path)) for path in paths)
         with use_render_options(model_fields=[*model_fields, *planned]):
             command(**arguments, set=[text for text in assignments if text not in model_fields])

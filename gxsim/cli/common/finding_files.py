@@ -2,13 +2,14 @@
 
 from collections.abc import Iterable, Mapping
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, NamedTuple
+from typing import Annotated, NamedTuple
 
 import typer
 
-if TYPE_CHECKING:
-    from gxsim.commands.changes.review.findings import Finding
-    from gxsim.model.base.table import Table
+lazy from gxsim.commands.changes.review.findings import UNRENDERED, Finding, failing_rules
+lazy from gxsim.commands.changes.review.report import finding_files
+lazy from gxsim.model.base.table import Table
+lazy from gxsim.util.atomic_write import write_file
 
 Sarif = Annotated[Path | None, typer.Option(metavar="FILE", help="Write the findings as SARIF, for code scanning.")]
 Junit = Annotated[Path | None, typer.Option(metavar="FILE", help="Write the findings as JUnit XML.")]
@@ -22,8 +23,6 @@ AllowUnrendered = Annotated[
 
 def exit_code(findings: Iterable[Finding], fail_on: str) -> int:
     """Return 1 if one of *findings* fails under *fail_on*, or else 2 if releases could not be rendered, or else 0."""
-    from gxsim.commands.changes.review.findings import UNRENDERED, failing_rules
-
     rules = failing_rules(findings, fail_on)
     if rules == {UNRENDERED}:
         return 2
@@ -44,9 +43,6 @@ class FindingFiles(NamedTuple):
         """
         if not any(self):
             return
-        from gxsim.commands.changes.review.report import finding_files
-        from gxsim.util.atomic_write import write_file
-
         if file_names is not None:
             findings = finding_files.with_repository_paths(findings, file_names)
         if self.sarif:

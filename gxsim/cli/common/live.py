@@ -10,6 +10,8 @@ from gxsim.cli.common.output import echo
 from gxsim.cli.common.view import Command, option, parameters_of, set_parameters
 from gxsim.errors import ScenarioError
 from gxsim.util.memory_files import mounted
+lazy from gxsim.commands.inputs.snapshot.kubectl import Connection
+lazy from gxsim.commands.inputs.snapshot.live import live_snapshot
 
 Context = Annotated[str, typer.Option(metavar="NAME", help="Read the cluster of this kubeconfig context.")]
 Kubeconfig = Annotated[
@@ -60,9 +62,6 @@ def _no_input_error(*, takes_scenario: bool) -> ScenarioError:
 
 def _run_live(command: Command, arguments: dict[str, Any], context: str, kubeconfig: Path | None) -> None:
     """Call *command* with an in-memory snapshot of the live cluster as its first input file."""
-    from gxsim.commands.inputs.snapshot.kubectl import Connection  # start-up time
-    from gxsim.commands.inputs.snapshot.live import live_snapshot
-
     connection = Connection(context=context, kubeconfig=kubeconfig)
     snapshot = live_snapshot(connection, partial(echo, err=True), fallback=arguments.get("namespace") or "")
     with mounted(snapshot):

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated
+from typing import Annotated
 
 import typer
 
@@ -11,10 +11,8 @@ from gxsim.cli.common.view import Command, parameters_of, with_options
 from gxsim.errors import ScenarioError
 from gxsim.util.shell_command import check_not_masked
 lazy from gxsim.analysis.inputs.case import resolve_case
+lazy from gxsim.loader.case import Case
 lazy from gxsim.loader.scenario.kinds import CLUSTER, bundled_folder, find_scenario
-
-if TYPE_CHECKING:
-    from gxsim.loader.case import Case
 
 SHAPES_HELP = (
     "Add nodes before any pod is placed: count=4,cpu=16,memory=64Gi, a machine type (m6i.xlarge,count=2) or a copy "

@@ -6,6 +6,7 @@ from typing import Annotated, Any
 import typer
 
 from gxsim.cli.common.view import Command, parameters_of, set_parameters
+lazy from gxsim.loader.usage.prometheus_client import query_usage
 
 PROMETHEUS_HELP = (
     "Read usage and observed calls from this Prometheus server. Credentials come from GXSIM_PROMETHEUS_TOKEN, _USER, "
@@ -33,8 +34,6 @@ def with_prometheus(command: Command, *, calls_only: bool) -> Command:
     @wraps(command)
     def run(*, prometheus: str, prometheus_selector: str, since: str, **arguments: Any) -> None:
         if prometheus or prometheus_selector or since:
-            from gxsim.loader.usage.prometheus_client import query_usage  # start-up time
-
             arguments["filename"] = [
                 *(arguments["filename"] or ()),
                 query_usage(prometheus, since, prometheus_selector, calls_only=calls_only),

@@ -27,6 +27,8 @@ from gxsim.report.capacity.node_blocks import draw_nodes
 from gxsim.report.capacity.node_contents import collect_contents, contents_before_and_after
 from gxsim.report.capacity.totals_plot import draw_totals
 from gxsim.report.charts.canvas import Canvas
+lazy from gxsim.commands.studies.sweep.report.pictures import list_sweep_charts
+lazy from gxsim.commands.studies.sweep.results import Sweep
 
 
 def draw_result(result: CommandResult, canvas: Canvas) -> None:
@@ -67,9 +69,6 @@ def draw_change(before: Placed, after: Placed, canvas: Canvas) -> None:
 
 def _draw_sweep(result: CommandResult, canvas: Canvas) -> None:
     """Draw the first chart of a sweep. This is tried last, because its libraries take a second to import."""
-    from gxsim.commands.studies.sweep.report.pictures import list_sweep_charts
-    from gxsim.commands.studies.sweep.results import Sweep
-
     if not isinstance(result, Sweep) or not (charts := list_sweep_charts(result)):
         raise ScenarioError("plot", "this answer has no figure; use its tables")
     subject, chart = next(iter(charts.items()))

@@ -5,15 +5,15 @@ import warnings
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+lazy from matplotlib import rc_context
+lazy from matplotlib.figure import Figure
 
 from gxsim.errors import ScenarioError
 from gxsim.report.text.name_lists import use_name_lists
 from gxsim.report.text.printable import printable
 from gxsim.util.atomic_write import write_file
-
-if TYPE_CHECKING:
-    from matplotlib.figure import Figure
 
 KINDS = (".svg", ".png", ".pdf")
 WITHOUT_DATE = {".svg": {"Date": None}, ".pdf": {"CreationDate": None}}
@@ -22,8 +22,6 @@ WITHOUT_DATE = {".svg": {"Date": None}, ".pdf": {"CreationDate": None}}
 @contextmanager
 def matplotlib_style(style: Mapping[Any, Any] | None = None) -> Iterator[None]:
     """Apply *style*, draw dollar signs literally, and silence warnings about missing glyphs."""
-    from matplotlib import rc_context
-
     with rc_context({"text.parse_math": False, **(style or {})}), warnings.catch_warnings():
         warnings.filterwarnings("ignore", r"Glyph .* missing from (current )?font")
         yield

@@ -109,12 +109,12 @@ def test_only_the_default_screen_is_brief(tmp_path, monkeypatch, arguments, opti
         asked.append(brief)
         raise SystemExit
 
-    monkeypatch.setattr("gxsim.commands.failures.lose.lose.lose", stop)
-    monkeypatch.setattr("gxsim.commands.capacity.headroom.headroom.headroom", stop)
-    monkeypatch.setattr("gxsim.commands.changes.check.check.check", stop)
-    monkeypatch.setattr("gxsim.analysis.drain.drain.drain", stop)
-    monkeypatch.setattr("gxsim.analysis.drain.upgrade.upgrade", stop)
-    monkeypatch.setattr("gxsim.commands.failures.run.run.run", stop)
+    monkeypatch.setattr("gxsim.cli.commands.lose.simulate_failure", stop)
+    monkeypatch.setattr("gxsim.cli.commands.headroom.find_headroom", stop)
+    monkeypatch.setattr("gxsim.cli.commands.check.check_cluster", stop)
+    monkeypatch.setattr("gxsim.cli.commands.drain.plan_drain", stop)
+    monkeypatch.setattr("gxsim.cli.commands.drain.upgrade", stop)
+    monkeypatch.setattr("gxsim.cli.commands.run.run_scenario", stop)
     monkeypatch.chdir(tmp_path)
     (tmp_path / "stop.json").write_text(json.dumps(NODE_STOP))
     path = b.write_list(tmp_path / "cluster.json", b.snapshot(b.node("a"), *app("web", "a")))

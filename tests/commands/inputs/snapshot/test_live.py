@@ -33,7 +33,7 @@ def table(result, name):
 def views(monkeypatch):
     """Record the View with which `place` would print its answer."""
     recorded = []
-    monkeypatch.setattr("gxsim.cli.common.answers.show_answer", lambda answer, view: recorded.append(view))
+    monkeypatch.setattr("gxsim.cli.commands.place.show_answer", lambda answer, view: recorded.append(view))
     return recorded
 
 
