@@ -1,6 +1,7 @@
 """The command line. Each command is one module in ``commands``, which is imported only if the command is needed."""
 
 import errno
+import logging
 import os
 import signal
 import sys
@@ -23,7 +24,6 @@ from gxsim.cli.common.output_paths import OUTPUT_FILES, with_checked_output_file
 from gxsim.cli.common.prometheus import COMMANDS_WITH_CALLS_ONLY, COMMANDS_WITH_USAGE, with_prometheus
 from gxsim.cli.common.rendering import with_exclusions, with_rendering
 from gxsim.cli.common.view import Command, parameters_of, set_parameters
-from gxsim.cli.common.warnings import printed_warnings
 from gxsim.cli.common.workers import COMMANDS_WITH_WORKERS, with_workers
 from gxsim.cli.habits import reject_habitual_command, reject_leading_option
 from gxsim.cli.help import ENTRIES, CommandWithHelp, with_full_help, write_overview
@@ -201,7 +201,7 @@ def main() -> None:
     skipped = list[Note]()
     try:
         try:
-            with _exit_on_signal(), shown_progress(), printed_warnings(), skipped_files() as skipped:
+            with _exit_on_signal(), shown_progress(), _printed_warnings(), skipped_files() as skipped:
                 _build_invoked_app()()
         finally:
             if sys.stdout is not None:  # None after >&-
@@ -214,6 +214,28 @@ def main() -> None:
         elif message:
             echo(f"error: {message}", err=True)
         sys.exit(code)
+
+
+@contextmanager
+def _printed_warnings() -> Iterator[None]:
+    """Print each distinct warning logged within the block to standard error."""
+    logger, handler = logging.getLogger("gxsim"), _WarningHandler()
+    logger.addHandler(handler)
+    try:
+        yield
+    finally:
+        logger.removeHandler(handler)
+
+
+class _WarningHandler(logging.Handler):
+    def __init__(self) -> None:
+        super().__init__()
+        self.printed = set[str]()
+
+    def emit(self, record: logging.LogRecord) -> None:
+        if (text := record.getMessage()) not in self.printed:
+            self.printed.add(text)
+            echo(f"warning: {text}", err=True)
 
 
 def _error_lines(error: ScenarioError) -> Iterator[str]:

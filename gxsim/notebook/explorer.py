@@ -10,13 +10,12 @@ from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
 import ipywidgets
 
-from gxsim.analysis.placement.inventory import workload_table
+from gxsim.analysis.placement.inventory import list_workload_pods
 from gxsim.analysis.placement.place import Placed
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.files.fields import suggest_name
 from gxsim.loader.node_pools.membership import name_pools
 from gxsim.loader.node_pools.node_sets import PREFIXES, NodeSetKind, describe_node_set
-from gxsim.model.k8s.names import split_key
 from gxsim.model.k8s.node import REGION_LABELS, zone_of
 from gxsim.model.k8s.node_names import shorten_node_names
 from gxsim.notebook.commands import ClusterCommands
@@ -414,16 +413,11 @@ def _set_usable(control: ipywidgets.Widget, is_usable: bool) -> None:
 def _scalable_replicas(placed: Placed) -> dict[str, int]:
     """Map each scalable workload of the input to its replicas. A name includes the kind if it is ambiguous."""
     declared = {workload.full_key for workload in placed.state.cluster.workloads}
-    workloads = [
-        workload
-        for workload in workload_table(placed).rows()
-        if workload["kind"] in SCALABLE_KINDS and (workload["kind"], *split_key(workload["workload"])) in declared
-    ]
-    counts = Counter(workload["workload"] for workload in workloads)
+    owners = [listed.owner for listed in list_workload_pods(placed.state) if listed.owner]
+    owners = [owner for owner in owners if owner.kind in SCALABLE_KINDS and owner.full_key in declared]
+    counts = Counter(owner.key for owner in owners)
     replicas = {}
-    for workload in workloads:
-        name = workload["workload"]
-        if counts[name] > 1:
-            name = name.replace("/", f"/{workload['kind'].lower()}/")
-        replicas[name] = workload["replicas"]
+    for owner in owners:
+        name = owner.key if counts[owner.key] == 1 else f"{owner.namespace}/{owner.kind.lower()}/{owner.name}"
+        replicas[name] = owner.replicas
     return replicas

@@ -1,15 +1,14 @@
 """Show an Answer in a terminal: its headline, numbered blocks, tables and foot."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, replace
-from functools import cache
+from functools import cache, cached_property
 from typing import NamedTuple
 
 from gxsim.report.common.answer import Answer
 from gxsim.report.common.block import Block
 from gxsim.report.common.caveats import NOTES_GRID, detail_grids, with_brief_assumptions
 from gxsim.report.common.outline import OTHER_FINDINGS, Outline, build_outline, tabulate_findings
-from gxsim.report.common.pointers import Pointers
 from gxsim.report.common.risk_list import MAX_BLOCKS, risks_grid
 from gxsim.report.common.short_foot import FOOT_LABEL_WIDTH, MAX_FOOT_LINES, list_foot_paragraphs
 from gxsim.report.common.spelling import WIDE
@@ -17,7 +16,6 @@ from gxsim.report.text.grid import Cell, Grid, drop_constant_columns, with_brief
 from gxsim.report.text.name_lists import current_name_lists, use_name_lists
 from gxsim.report.text.paragraphs import labelled_lines, paragraph_lines, wrap_sentence
 from gxsim.report.text.printable import printable_line
-from gxsim.report.text.table_block import TableBlock, share_lines
 from gxsim.report.text.terminal_table import Line, StyledText, lay_out, line_text
 from gxsim.report.text.wrapping import DEFAULT_WIDTH, wrap_text
 from gxsim.util.sentences import has_partial_list
@@ -29,6 +27,7 @@ BLOCK_LABEL_WIDTH = len("Breaks: ")
 # The most that these parts take of a verbose screen that would be longer.
 MAX_TABLE_LINES = 40
 MAX_NOTES_LINES = 60
+MIN_SHARE_LINES = 14  # in fewer, a table is little more than its title and header
 
 
 class _Allowance(NamedTuple):
@@ -73,6 +72,64 @@ class Screen:
     namespace: str = ""
     input_options: Sequence[str] = ()
     reserved_lines: int = 0  # that the command prints after the answer
+
+
+class Pointers:
+    """The options that list the rest of the tables of *answer*. Only a screen that *is_verbose* has detail tables."""
+
+    def __init__(self, answer: Answer, *, is_verbose: bool):
+        self._answer = answer
+        self.wide = "-v -o wide" if is_verbose else "-o wide"
+
+    def point_to(self, grid: Grid) -> str:
+        """Return the options that show all of *grid*, on the screen and as a result table."""
+        return f"{self.wide}, or -o csv --table {grid.name}" if self.has_table(grid) else self.wide
+
+    def has_table(self, grid: Grid) -> bool:
+        """Return True if ``--table`` accepts the name of *grid*."""
+        return grid.name != NOTES_GRID and grid.name in self._tables
+
+    @cached_property
+    def _tables(self) -> Collection[str]:
+        return self._answer.list_tables()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class TableBlock:
+    """The lines of a table: ``head`` down to the header, and those of each of its ``rows``.
+
+    ``footer`` gets the number of rows that are shown, and returns the lines that point to the rest.
+    """
+
+    head: Sequence[Line]
+    rows: Sequence[Sequence[Line]]
+    footer: Callable[[int], Sequence[Line]]
+    min_rows: int = 1
+
+    def lines(self, max_lines: int | None = None) -> list[Line]:
+        """Return the table with the rows that fit *max_lines*, but at least ``min_rows``."""
+        shown = len(self.rows)
+        if max_lines is not None:
+            used, shown = len(self.head), 0
+            while shown < len(self.rows) and (shown < self.min_rows or used + len(self.rows[shown]) <= max_lines):
+                used += len(self.rows[shown])
+                shown += 1
+            while shown > self.min_rows and used + len(self.footer(shown)) > max_lines:
+                shown -= 1
+                used -= len(self.rows[shown])
+        return [*self.head, *(line for row in self.rows[:shown] for line in row), *self.footer(shown)]
+
+
+def share_lines(tables: Sequence[TableBlock], max_lines: int) -> list[list[Line]] | None:
+    """Cut the longest *tables* until all fit *max_lines*, with a blank line before each.
+
+    Return None if a share would be too small to be useful.
+    """
+    for share in range(max(max_lines, MIN_SHARE_LINES), MIN_SHARE_LINES - 1, -1):
+        blocks = [table.lines(share) for table in tables]
+        if sum(len(block) + 1 for block in blocks) <= max_lines:
+            return blocks
+    return None
 
 
 def terminal_lines(answer: Answer, screen: Screen = Screen()) -> list[str]:

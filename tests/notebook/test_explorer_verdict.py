@@ -9,8 +9,7 @@ from gxsim.errors import ScenarioError
 from gxsim.notebook import explorer_variants, explorer_views
 from gxsim.notebook.cluster import Cluster
 from gxsim.notebook.explorer_variants import Settings, Variants
-from gxsim.notebook.explorer_verdict import ViewVerdict, headline_html, rank_verdicts
-from gxsim.notebook.explorer_views import VIEWS, build_page
+from gxsim.notebook.explorer_views import VIEWS, ViewVerdict, build_page, headline_html, rank_verdicts
 from gxsim.report.common.answer import Answer
 from gxsim.report.common.block import Block
 from tests.support import builders as b
@@ -123,7 +122,7 @@ def test_only_an_overload_has_a_bar_beyond_its_limit():
 @pytest.mark.parametrize(("load", "is_measured"), [(1.0, False), (2.0, True)])
 def test_the_limits_get_a_verdict_where_headroom_does_not_cover_them(monkeypatch, load, is_measured):
     limits = Answer(verdict=Verdict.DEGRADED, headline="Overloaded.", document=dict)
-    monkeypatch.setattr("gxsim.notebook.explorer_verdict.measure_limits", lambda *_: (None, limits))
+    monkeypatch.setattr("gxsim.notebook.explorer_views.measure_limits", lambda *_: (None, limits))
     verdicts = rank_verdicts(vary(build_cluster("1")), UNCHANGED._replace(load=load))
     assert any(verdict.report is limits for verdict in verdicts) == is_measured
 

@@ -9,8 +9,7 @@ import pytest
 
 from gxsim.analysis.edits.at_source import SourceChange
 from gxsim.loader.write_back.shareable_lines import find_private_change, mark_harmless_lines, split_lines
-from gxsim.report.common.patch_files import source_files
-from gxsim.report.common.source_diff import diff_file
+from gxsim.report.common.patch_files import diff_file, source_files
 from gxsim.report.failures.source import apply_instructions
 from gxsim.report.text.printable import CONTROL_CHARACTERS
 from tests.support.sampling import examples

@@ -5,8 +5,7 @@ import pytest
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.report.common.answer import Answer
 from gxsim.report.common.caveats import NOTES_GRID
-from gxsim.report.common.pointers import Pointers
-from gxsim.report.terminal import VERBOSE_LINES, Screen, terminal_lines
+from gxsim.report.terminal import VERBOSE_LINES, Pointers, Screen, terminal_lines
 from gxsim.report.text.grid import Grid, Heading, row
 
 

@@ -104,11 +104,5 @@ def summarise_without_nodes(placed: Placed, namespace: str = "") -> InputSummary
     """
     summary = placed.beginning
     notes = [note for note in summary.notes if STORAGE_CLASS not in note.missing]
-    summary = replace(
-        summary,
-        pending=PENDING_PODS.build(()),
-        without_nodes=len(summary.pending),
-        unready_services=(),
-        notes=(NO_NODES, *notes),
-    )
+    summary = replace(summary, pending=PENDING_PODS.build(()), unready_services=(), notes=(NO_NODES, *notes))
     return summary.measuring_capacity(namespace=namespace)

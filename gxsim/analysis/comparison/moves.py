@@ -2,6 +2,7 @@
 
 from collections import Counter, defaultdict
 from collections.abc import Iterator
+from itertools import zip_longest
 from typing import Annotated
 
 from gxsim.analysis.placement.place import Placed
@@ -68,12 +69,9 @@ def _group_pod_nodes(placed: Placed) -> dict[tuple[str, str, str], list[str]]:
 
 
 def _pair_nodes(old_counts: Counter, new_counts: Counter) -> Iterator[tuple[str, str]]:
-    """Yield (old node, new node) for each pod that did not stay, given the pod counts per node on both sides.
+    """Return (old node, new node) for each pod that did not stay, given the pod counts per node on both sides.
 
     The old name is empty for a created pod, and the new name for a deleted one.
     """
     old_nodes, new_nodes = sorted((old_counts - new_counts).elements()), sorted((new_counts - old_counts).elements())
-    longest = max(len(old_nodes), len(new_nodes))
-    old_nodes += [""] * (longest - len(old_nodes))
-    new_nodes += [""] * (longest - len(new_nodes))
-    yield from zip(old_nodes, new_nodes, strict=True)
+    return zip_longest(old_nodes, new_nodes, fillvalue="")

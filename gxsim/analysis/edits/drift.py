@@ -22,11 +22,10 @@ from gxsim.simulation.simulator import Simulation
 def replace_drifted_nodes(before: Placed, drifts: Sequence[DriftedNode]) -> RolloutResult:
     """Simulate Karpenter replacing the nodes of *drifts* in the cluster *before*, which has the new NodePools."""
     deleted = {drift.pool.name for drift in drifts if drift.is_deleted}
-    case, state = before.case, before.state
     if deleted:
-        pools = tuple(pool for pool in case.cluster.node_pools if pool.name not in deleted)
-        before = place_case(replace(case, cluster=replace(case.cluster, node_pools=pools)))
-        case, state = before.case, before.state
+        pools = tuple(pool for pool in before.case.cluster.node_pools if pool.name not in deleted)
+        before = place_case(replace(before.case, cluster=replace(before.case.cluster, node_pools=pools)))
+    case, state = before.case, before.state
     by_row = {state.node_index[drift.node]: drift for drift in drifts}
 
     def create_remover(simulation: Simulation) -> DriftReplacement:

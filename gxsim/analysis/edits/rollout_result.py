@@ -3,7 +3,7 @@
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 from math import inf
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from gxsim.analysis.placement.place import Placed
 from gxsim.simulation.dependencies.graph import SERVICE, Vertex
@@ -20,8 +20,6 @@ if TYPE_CHECKING:
     from gxsim.model.base.object_ref import KindAndName
     from gxsim.simulation.results.overloads import Overload
     from gxsim.simulation.upgrade import NodeUpgrade
-
-Rows = tuple[dict[str, Any], ...]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

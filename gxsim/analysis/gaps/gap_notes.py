@@ -9,7 +9,6 @@ import numpy as np
 
 from gxsim.analysis.gaps.gaps import MIN_QUORUM_MEMBERS, node_refs, workload_refs
 from gxsim.analysis.gaps.placement_gaps import find_address_notes, find_local_traffic_notes, find_placement_notes
-from gxsim.analysis.gaps.unread_policies import find_unread_policy_notes
 from gxsim.analysis.gaps.unseen_workloads import (
     find_api_groups,
     find_unknown_kinds,
@@ -23,6 +22,8 @@ from gxsim.analysis.state.volume_replicas import find_unlocated_copies
 from gxsim.errors import ScenarioError
 from gxsim.kube.datastores.resolution import find_stores
 from gxsim.kube.devices.allocations import explain_unsimulated_claims
+from gxsim.kube.netpol.connections import ConnectionVerdict, get_network_policies
+from gxsim.kube.netpol.peers import template_peer
 from gxsim.kube.state import NO_OWNER, ClusterState
 from gxsim.loader.case import Case
 from gxsim.loader.custom_resources.operator_workloads import find_generating_resource
@@ -30,7 +31,7 @@ from gxsim.loader.files.documents import value_at
 from gxsim.loader.files.monitoring_files import is_generated
 from gxsim.loader.objects.node_autoscalers import FARGATE_SCHEDULER
 from gxsim.loader.objects.unmodelled_pod_fields import FIELDS
-from gxsim.model.base.notes import ABOUT_SERVICES, ASSUMED, NOT_MODELLED, Gap, GapReason, Note, NoteCode
+from gxsim.model.base.notes import ABOUT_SERVICES, ASSUMED, NOT_MODELLED, UNKNOWN, Gap, GapReason, Note, NoteCode
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.catalogue.lookup import find_software
 from gxsim.model.catalogue.software import Category
@@ -39,7 +40,9 @@ from gxsim.model.k8s.job import GANG_FIELDS, JOB_GANG_FIELD
 from gxsim.model.k8s.names import split_key
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.k8s.scheduler_profile import DEFAULT_PROFILE
+from gxsim.simulation.dependencies.build import uses_cluster_dns
 from gxsim.simulation.dependencies.health import Health
+from gxsim.simulation.dependencies.name_servers import find_name_servers
 from gxsim.simulation.dependencies.quorum_stores import detect_quorum_store
 from gxsim.simulation.dependencies.separate_databases import SeparateDatabases
 from gxsim.simulation.raft.control_plane_roles import find_unconfirmed_nodes
@@ -336,3 +339,27 @@ def _container_settings(template: PodTemplate) -> str:
     spec = template.manifest.get("spec") or {}
     containers = (*(spec.get("initContainers") or ()), *(spec.get("containers") or ()))
     return str([container.get(field) for container in containers for field in ("command", "args", "env")])
+
+
+def find_unread_policy_notes(state: ClusterState) -> Iterator[Note]:
+    """Yield a gap for the workloads that the visible policies cut off from DNS, if there may be further policies."""
+    if not any(policy.has_unread_siblings for policy in state.cluster.network_policies):
+        return
+    policies, servers = get_network_policies(state.cluster), find_name_servers(state)
+    callers = []
+    for owner in state.owners:
+        if owner.parent != NO_OWNER or not owner.replicas or not uses_cluster_dns(owner.template):
+            continue
+        source = template_peer(owner.template)
+        verdicts = [policies.verdict(source, server.end, *server.port) for server in servers]
+        if all(map(_needs_unread_policy, verdicts)):
+            callers.append(owner.key)
+    if callers:
+        names = listed(callers, 2)
+        reason = "only a NetworkPolicy that was not read could allow them"
+        gap = Gap((), GapReason.UNCERTAIN_CONNECTION, f"{names} to DNS")
+        yield Note(category=UNKNOWN, subject=f"DNS lookups of {names}", reason=reason, gap=gap)
+
+
+def _needs_unread_policy(verdict: ConnectionVerdict) -> bool:
+    return not (verdict.is_certain or verdict.rules) and any(policy.has_unread_siblings for policy in verdict.policies)

@@ -31,7 +31,6 @@ from gxsim.analysis.placement.resource_table import (
     PodResources,
     resource_table,
 )
-from gxsim.analysis.placement.workload_pods import KIND, WORKLOAD, ListedWorkload, list_workload_pods
 from gxsim.kube.apiserver.admission_context import object_name, object_namespace
 from gxsim.kube.apiserver.pod_requests import Quantities, qos_class, read_resources
 from gxsim.kube.apiserver.quota import add_usage, is_pod_or_pvc_resource
@@ -40,7 +39,19 @@ from gxsim.kube.controllers.admission.node_name import selects_node
 from gxsim.kube.controllers.disruption.pdb import pdbs_for_labels, pdbs_for_pod, pdbs_with_current_status
 from gxsim.kube.scheduler.plugins.node_volume_limits import list_csi_volumes
 from gxsim.kube.scheduler.plugins.taint_toleration import first_untolerated
-from gxsim.kube.state import CPU, MEMORY, PENDING, PODS, READY, STORAGE, ClusterState, pod_workload_key
+from gxsim.kube.state import (
+    CPU,
+    MEMORY,
+    NO_OWNER,
+    PENDING,
+    PODS,
+    READY,
+    STORAGE,
+    ClusterState,
+    pod_workload_key,
+    pod_workload_kind,
+)
+from gxsim.kube.state.columns import Owner
 from gxsim.kube.state.selection import service_pod_mask
 from gxsim.kube.state.volume_nodes import volume_nodes
 from gxsim.loader.nodes.machine_types import machine_type_of
@@ -101,8 +112,8 @@ WORKLOADS = TableSchema(
     "workloads",
     "Each workload and each pod without one, with the sums over its pods",
     (
-        WORKLOAD,
-        KIND,
+        Column("workload", str, "Namespace and name"),
+        Column("kind", str, "Its kind"),
         Column("replicas", int, "Pods that it asks for; empty: its kind has no replicas"),
         Column("pods", int, "Pods that it has"),
         Column("ready", int, "Those that are ready"),
@@ -224,6 +235,40 @@ class NodeLimit(NamedTuple):
 
     requested: int
     allocatable: int | None
+
+
+class ListedWorkload(NamedTuple):
+    """A top-level workload with its active *pods*, or a pod without an *owner*.
+
+    *template* is what admission would make of its next pod, with defaults and injected sidecars.
+    """
+
+    key: str
+    kind: str
+    owner: Owner | None
+    template: PodTemplate
+    pods: list[int]
+
+
+def list_workload_pods(state: ClusterState) -> list[ListedWorkload]:
+    """Return the workloads of *state* by key and kind, including those without pods."""
+    owners = {
+        (owner.key, owner.kind): row
+        for row, owner in enumerate(state.owners)
+        if owner.parent == NO_OWNER and not owner.deleted
+    }
+    by_workload = defaultdict[tuple[str, str], list[int]](list, {key: [] for key in owners})
+    for pod in np.flatnonzero(state.pod_active).tolist():
+        by_workload[pod_workload_key(state, pod), pod_workload_kind(state, pod)].append(pod)
+
+    admission, workloads = Admission(state), []
+    for (key, kind), pods in sorted(by_workload.items()):
+        if (row := owners.get((key, kind))) is None:
+            workloads.append(ListedWorkload(key, kind, None, state.template_of(pods[0]), pods))
+        else:
+            owner = state.owners[row]
+            workloads.append(ListedWorkload(key, kind, owner, admission.mutate(state, owner.template, row), pods))
+    return workloads
 
 
 def node_table(placed: Placed) -> Table:

@@ -2,14 +2,15 @@
 
 from __future__ import annotations  # so that users can read signatures without the imports for type checking
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from enum import StrEnum
 from functools import partial
 from typing import Annotated
 
 import numpy as np
 
-from gxsim.analysis.base.fix_table import defer_fixes
+from gxsim.analysis.base.fix_table import Fix, Label, defer_fixes
 from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.gaps.gaps import workload_refs
@@ -24,7 +25,7 @@ from gxsim.analysis.inputs.input_summary import (
 )
 from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.analysis.placement.devices import build_device_table
-from gxsim.analysis.placement.job_fit import JobFit, count_parallel_pods, find_blocked_hooks, fit_jobs
+from gxsim.analysis.placement.job_fit import JobFit, count_parallel_pods, describe_job_fix, find_blocked_hooks, fit_jobs
 from gxsim.analysis.state.initial_state import build_initial_state, tie_breaker
 from gxsim.errors import ScenarioError
 from gxsim.kube.controllers.volume.attach_detach import VolumeHolders
@@ -43,9 +44,12 @@ from gxsim.simulation.reasons.broken_components import explain_stopped_component
 from gxsim.simulation.reasons.reason import Reason
 from gxsim.simulation.results.nodes import list_allocatable
 from gxsim.util.rng import Streams
+from gxsim.util.sentences import gxsim_command
 from gxsim.util.sharing import SharedResults
+from gxsim.util.units import listed
 lazy from gxsim.analysis.fit.outcomes import pending_reason
-lazy from gxsim.analysis.placement.placement_fixes import advise_on_placement
+lazy from gxsim.analysis.placement.refusal_fixes import advise_on_rejections
+lazy from gxsim.analysis.placement.required_quotas import find_required_quotas
 lazy from gxsim.analysis.placement.scattered_capacity import ClearingMoves, find_pod_moves
 
 BATCH_KINDS = ("CronJob", "Job")
@@ -98,7 +102,7 @@ class Placed(CommandResult):
     def fixes(self) -> Table:
         """The advice on the pods of ``namespace`` that have no node or no volume."""
         return defer_fixes(
-            lambda: [*advise_on_placement(self, self.namespace), *list_gap_needs(self.summary_in(self.namespace))]
+            lambda: [*_advise_on_placement(self, self.namespace), *list_gap_needs(self.summary_in(self.namespace))]
         )
 
     @property
@@ -340,3 +344,30 @@ def place_case(case: Case, earlier: ClusterState | None = None) -> Placed:
     ties = tie_breaker(case, Streams(case.scenario.seed))
     state, framework = build_initial_state(case, case.placement, ties, earlier=earlier)
     return Placed(case=case, state=state, framework=framework)
+
+
+class PlacementProblem(StrEnum):
+    """The subjects of the fixes that are not about one workload."""
+
+    PENDING = "pending pods"
+    UNATTACHED = "unattached volumes"
+    OVERFULL = "overfull nodes"
+
+
+def _advise_on_placement(placed: Placed, namespace: str) -> Iterator[Fix]:
+    """Yield the advice for the pods of *namespace*, or for all pods if it is empty. Nothing here is tried."""
+    state = placed.state
+    if pending := [pod for pod in state.pending_pods() if is_in_namespace(state.pod_key(pod), namespace)]:
+        explain = gxsim_command("explain", min(map(state.pod_key, pending)))
+        moves = placed.find_pod_moves(namespace)
+        text = f"{moves}." if moves else "See why each node rejects the pod, and what to change."
+        yield Fix(Label.TO_DO, text, (PlacementProblem.PENDING,), commands=() if moves else (explain,))
+    if rejected := [row for row in placed.refused().records() if is_in_namespace(row.workload, namespace)]:
+        yield from advise_on_rejections(rejected, find_required_quotas(state))
+    if placed.unattached_in(namespace):
+        text = "Run pods that share a ReadWriteOnce volume on one node, or give each its own PVC."
+        yield Fix(Label.TO_DO, text, (PlacementProblem.UNATTACHED,))
+    if overfull := list(placed.overfull):
+        yield Fix(Label.TO_DO, f"Move pods off {listed(overfull)}.", (PlacementProblem.OVERFULL,))
+    for fit in placed.find_oversized_jobs(namespace):
+        yield Fix(Label.TO_DO, f"{describe_job_fix(fit)}.", (f"Job {fit.job.key}",))

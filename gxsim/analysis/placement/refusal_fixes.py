@@ -1,8 +1,7 @@
 """Advise on pods that admission rejects, and on Pending pods for which no pool adds a node. Nothing here is tried."""
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping
-from typing import Any
+from collections.abc import Iterable, Iterator
 
 from gxsim.analysis.base.fix_table import Fix, Label
 from gxsim.analysis.inputs.input_summary import RejectedPodsRow
@@ -25,7 +24,6 @@ from gxsim.simulation.reasons.pools import refusal_remedy
 from gxsim.simulation.results.node_pools import PoolRefusalRow
 from gxsim.util.units import listed
 
-Row = Mapping[str, Any]
 MAX_NAMES = 2
 REMEDIES = {  # {} stands for the quota, LimitRange, level or webhook, whose name may be unknown
     QUOTA_EXCEEDED: "raise ResourceQuota {}",
@@ -79,12 +77,8 @@ def _describe_remedy(denial: Denial | None) -> str:
 
 def list_decisive_refusals(refusals: Table[PoolRefusalRow] | None) -> list[PoolRefusalRow]:
     """Return the first row of ``pool_refusals`` for each workload, unless it only says that a pool is not scaled."""
-    return _list_decisive(refusals.records() if refusals else ())
-
-
-def _list_decisive(rows: Iterable[PoolRefusalRow]) -> list[PoolRefusalRow]:
     first: dict[str, PoolRefusalRow] = {}
-    for entry in rows:
+    for entry in refusals.records() if refusals else ():
         if entry.cause != RefusalCause.FIXED_SIZE:
             first.setdefault(entry.workload, entry)
     return sorted(first.values(), key=lambda entry: -entry.pods)
@@ -96,7 +90,7 @@ def advise_on_pool_refusals(refusals: Table[PoolRefusalRow] | None) -> Iterator[
     Its subjects are the keys of the workloads that the same pool refuses for the same cause.
     """
     rows = refusals.records() if refusals else []
-    entries = _list_decisive(rows)[:1]
+    entries = list_decisive_refusals(refusals)[:1]
     if entries and entries[0].is_unknown:
         others = (entry for entry in rows if entry.workload == entries[0].workload)
         entries = [entry for entry in others if entry.cause == RefusalCause.AT_LIMIT][:1] + entries

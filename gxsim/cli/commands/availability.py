@@ -16,7 +16,6 @@ from gxsim.util.output_folder import OutputFolder
 from gxsim.util.output_record import CUT_SETS, REPORT_FILES
 lazy from gxsim.analysis.inputs.case import resolve_case
 lazy from gxsim.cli.common.answers import show_answer
-lazy from gxsim.commands.failures.availability.availability import Availability
 lazy from gxsim.commands.failures.availability.availability import availability as estimate
 lazy from gxsim.commands.failures.availability.replay import scenario_for_cut_set
 lazy from gxsim.commands.failures.availability.report.page import availability_files, scenario_text
@@ -66,11 +65,6 @@ def availability(
         **loading.keywords,
         **edits.changes(view.in_namespace),
     )
-    _show(result, out, view)
-
-
-def _show(result: Availability, out: OutputFolder | None, view: View) -> None:
-    """Print *result*, and write its files into the folder *out* if one is given."""
     if out is None:
         show_answer(render(result), view)
         return

@@ -14,8 +14,6 @@ lazy from gxsim.cli.common.answers import show_answer
 lazy from gxsim.commands.traffic.can_i.can_i import can_i as ask
 lazy from gxsim.commands.traffic.can_i.report import can_i_answer, input_caveats
 
-NO, UNKNOWN = 1, 2  # exit codes
-
 
 @with_loading(without=["scheduler_config", "no_autoscaling"])
 @with_view(has_namespaces=False)
@@ -72,5 +70,4 @@ def can_i(
     if is_terse or view.output == "csv":  # these formats have no place for caveats
         for caveat in input_caveats(answer):
             echo(caveat, err=True)
-    if answer.missing or answer.allowed is False:
-        raise typer.Exit(UNKNOWN if answer.missing else NO)
+    raise typer.Exit(answer.exit_code)

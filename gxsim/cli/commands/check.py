@@ -6,7 +6,7 @@ import typer
 
 from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.edits import Edits, with_edits
-from gxsim.cli.common.finding_files import AllowUnrendered, CodeQuality, FindingFiles, Junit, Sarif, exit_code
+from gxsim.cli.common.finding_files import AllowUnrendered, CodeQuality, FindingFiles, Junit, Sarif
 from gxsim.cli.common.loading import with_loading
 from gxsim.cli.common.output import FailOn, Files, echo
 from gxsim.cli.common.output_paths import with_output_folder
@@ -68,7 +68,7 @@ def check(
     files.write(checked.findings, checked.beginning.file_names, command="check", fail_on=fail_on)
     if out:
         _write_files(checked, propose_for_check(checked, lambda extended: run(suite=extended)), out, case)
-    raise typer.Exit(exit_code(checked.all_findings, fail_on) or int(checked.fails))
+    raise typer.Exit(checked.exit_code)
 
 
 def _write_files(checked: CheckResult, proposed: ProposedExceptions, out: OutputFolder, case: Case) -> None:

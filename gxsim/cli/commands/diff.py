@@ -10,7 +10,7 @@ import typer
 from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.after import AFTER_HELP, AfterOptions, By, SortBy, write_changed_cluster
 from gxsim.cli.common.edits import Edits, with_edits
-from gxsim.cli.common.finding_files import AllowUnrendered, CodeQuality, FindingFiles, Junit, Sarif, exit_code
+from gxsim.cli.common.finding_files import AllowUnrendered, CodeQuality, FindingFiles, Junit, Sarif
 from gxsim.cli.common.loading import with_loading
 from gxsim.cli.common.output import FailOn, MoreFiles, echo, use_utf8_output
 from gxsim.cli.common.output_paths import with_output_folder
@@ -181,7 +181,7 @@ def diff(
     scoped = review.in_namespace(view.namespace)
     assert review.beginning is not None
     files.write(scoped.findings, None if base else review.beginning.file_names, command="diff", fail_on=fail_on)
-    raise typer.Exit(exit_code(scoped.all_findings, fail_on) or int(scoped.fails))
+    raise typer.Exit(scoped.exit_code)
 
 
 def _print_unchanged(equal: EqualDocuments, node_shapes: Sequence[str], fail_on: str, view: View) -> None:
@@ -197,4 +197,4 @@ def _print_pairs(sides: list[list[Path]], fail_on: str, view: View, **options: A
     gc.enable()  # the entry point has turned it off for a single comparison
     answer = paired(*sides, **options)
     show_answer(paired_answer(answer), view)
-    return int(answer.is_worse and fail_on != "never")
+    return int(answer.fails_on(fail_on))

@@ -22,7 +22,6 @@ lazy from gxsim.analysis.inputs.case import resolve_case
 lazy from gxsim.cli.common.answers import previewing_findings, show_answer
 lazy from gxsim.commands.failures.lose.immediate_impact import ImmediateImpact
 lazy from gxsim.commands.failures.lose.lose import lose as simulate_failure
-lazy from gxsim.commands.failures.lose.result import LossAnswer
 lazy from gxsim.commands.report.render import render
 lazy from gxsim.commands.report.run_files import build_loss_contents
 lazy from gxsim.loader.snapshot.missing_nodes import MissingNodes
@@ -116,23 +115,17 @@ def lose(
     }
     kind = {True: "--reclaim", False: "--no-reclaim", None: ""}[reclaim]
     question = command_words(["lose", *(targets or ()), kind], options)
-    with_fixes = not (view.quiet or view.is_data)
     answer = render(
         result,
         arguments=[*question[1:], *(["--advise"] if advise else [])],
-        with_fixes=with_fixes,
+        with_fixes=view.shows_fixes,
         is_written=out is not None,
     )
     answer, snapshot = after.apply(answer, result, view)
     show_answer(answer, view, reserved_lines=1 if out else 0)
     if out is not None:
-        _write_report(result, out, snapshot)
+        contents = build_loss_contents(result)
+        texts = contents.texts | snapshot
+        out.write(texts, list_inputs(result.case))
+        echo(f"Written: {summary(texts, out.path)}", *contents.instructions, err=True)
     raise typer.Exit(int(result.fails_on(fail_on)))
-
-
-def _write_report(result: LossAnswer, out: OutputFolder, snapshot: dict[str, str]) -> None:
-    """Write the page, tables and patches that ``gxsim run`` would write for the same failure."""
-    contents = build_loss_contents(result)
-    texts = contents.texts | snapshot
-    out.write(texts, list_inputs(result.case))
-    echo(f"Written: {summary(texts, out.path)}", *contents.instructions, err=True)

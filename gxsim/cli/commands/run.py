@@ -22,7 +22,6 @@ from gxsim.util.output_record import AFTER, DATA_FILES, FIX_FILES, REPORT_FILES
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.shell_command import command_words
 lazy from gxsim.analysis.scenario.replay import replay
-lazy from gxsim.analysis.scenario.result import Result
 lazy from gxsim.cli.common.answers import preview_findings, show_answer
 lazy from gxsim.commands.failures.run.report.page.openmetrics import check_export, export_lines, write_openmetrics
 lazy from gxsim.commands.failures.run.report.screen import quiet_answer, run_answer
@@ -114,13 +113,16 @@ def run(
     result = replace(result, command=(*question, *view.input_options[2 if has_scenario_as_file else 0 :]))
     preview_findings(result, view, namespace=view.namespace)
     export = write_openmetrics(result, openmetrics, match=match or ()) if openmetrics is not None else None
-    answer, snapshot = AfterOptions(by, sort_by, out).apply(build_answer(result, view), result, view)
+    answer = run_answer(result, namespace=view.namespace, with_fixes=view.shows_fixes)
+    if view.quiet and not view.is_data:
+        answer = quiet_answer(result, answer)
+    answer, snapshot = AfterOptions(by, sort_by, out).apply(answer, result, view)
     written = ""
     if folder is not None:
         texts = run_files(result, page=report, with_plan=with_plan) | snapshot
         folder.write(texts, files.list_inputs(case))
         written = files.summary(texts, folder.path)
-    print_answer(answer, view, written=written)
+    _show(answer, view, written)
     if export is not None and not view.quiet:
         echo(*export_lines(export), err=not view.is_terminal)
     raise typer.Exit(0 if result.passed else 1)
@@ -129,17 +131,12 @@ def run(
 def _run_replay(case: Case, view: View, seed: int | None, out: OutputFolder | None, *, has_page: bool) -> bool:
     """Replay *case*, print the answer and write it to *out*, if given. Return True if every expectation holds."""
     result = replay(case, seed=seed, namespace=view.namespace)
-    answer = render(result)
+    answer, written = render(result), ""
     if out is not None:
         texts = capacity_files(result, answer, case, has_page=has_page)
         out.write(texts, files.list_inputs(case))
         written = files.summary(texts, out.path)
-        answer = (
-            replace(answer, foot=answer.foot + Foot(more=[Essential(f"Written: {written}")]))
-            if view.is_terminal
-            else answer
-        )
-    show_answer(answer, view)
+    _show(answer, view, written)
     return result.passed
 
 
@@ -149,14 +146,7 @@ def _missing_scenario(case: Case, inputs: Sequence[str]) -> ScenarioError:
     return ScenarioError(" ".join(inputs), f"the input has no Scenario; to simulate a failure without one: {command}")
 
 
-def build_answer(result: Result, view: View) -> Answer:
-    """Report the *result* of a run as *view* asks for it."""
-    with_fixes = not (view.quiet or view.is_data)
-    answer = run_answer(result, namespace=view.namespace, with_fixes=with_fixes)
-    return quiet_answer(result, answer) if view.quiet and not view.is_data else answer
-
-
-def print_answer(answer: Answer, view: View, *, written: str = "") -> None:
+def _show(answer: Answer, view: View, written: str) -> None:
     """Print the *answer* of a run. *written* says where its files are."""
     if written and view.is_terminal and not view.quiet:
         answer = replace(answer, foot=answer.foot + Foot(more=[Essential(f"Written: {written}")]))

@@ -10,7 +10,7 @@ from typing import Annotated
 import typer
 
 from gxsim.analysis.inputs.load_options import LoadOptions
-from gxsim.cli.common.advice import ConfirmedReplicas, echo_source_instructions, with_confirmed_replicas
+from gxsim.cli.common.advice import ConfirmedReplicas, with_confirmed_replicas
 from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.loading import with_loading
 from gxsim.cli.common.output import FailOnVerdict, MoreFiles, echo
@@ -46,6 +46,7 @@ lazy from gxsim.commands.studies.fleet.report import fleet_answer
 lazy from gxsim.loader.case import Case
 lazy from gxsim.loader.snapshot.missing_nodes import MissingNodes
 lazy from gxsim.report.common.block import Foot
+lazy from gxsim.report.failures.source import source_instructions
 lazy from gxsim.report.page.files import list_inputs
 
 CLUSTERS_HELP = "One file or folder per cluster, to compare several. Files given with -f are added to each."
@@ -102,8 +103,10 @@ def survive(
         if value and len(names) > 1:
             raise ScenarioError(option, "works with one cluster only")
     needs_nodes = len(names) > 1 or any((region, score, advise, badge, out, edits.flags))
-    if badge:
-        _check_badge(badge, has_score=score is not False)
+    if badge and score is False:
+        raise ScenarioError("--badge", "needs the score; remove --no-score")
+    if badge and badge.suffix.lower() != ".svg":
+        raise ScenarioError("--badge", f"expected a file name that ends with .svg, got {badge}")
     if not out and (view.table or view.output == Format.csv) and view.table != "score_gains":
         advise = False  # the fixes would not be printed
     if view.output == Format.csv and "score" not in view.table and len(names) <= 1 and not out:
@@ -157,22 +160,18 @@ def survive(
     if out and result.planning:
         result = result.with_step_names()
         written = write_plan(result, most=max_losses)
-    elif advise and result.planning and not (view.quiet or view.is_data):
+    elif advise and result.planning and view.shows_fixes:
         whole = compare_plan(result, most=max_losses)
     _show_cluster(result, view, options=options, out=out.path if out else None, whole=whole, written=written)
     if out:
         _write_report(result, written, out, case)
         if written and not _shows_instructions(view):
-            _echo_instructions(written, out.path)
+            for sentence in (
+                *source_instructions(written.change, out.path),
+                *exception_instructions(written, out.path),
+            ):
+                echo(sentence, err=True)
     raise typer.Exit(int(result.fails_on(fail_on)))
-
-
-def _check_badge(badge: Path, *, has_score: bool) -> None:
-    """Reject a *badge* that cannot be drawn before the simulation starts. Raises ScenarioError."""
-    if not has_score:
-        raise ScenarioError("--badge", "needs the score; remove --no-score")
-    if badge.suffix.lower() != ".svg":
-        raise ScenarioError("--badge", f"expected a file name that ends with .svg, got {badge}")
 
 
 def _show_cluster(
@@ -185,7 +184,7 @@ def _show_cluster(
     written: WrittenPlan | None,
 ) -> None:
     """Print the report on one cluster. With quiet or machine-readable output, warnings go to standard error."""
-    answer = survive_answer(result, options=options, with_fixes=not (view.quiet or view.is_data))
+    answer = survive_answer(result, options=options, with_fixes=view.shows_fixes)
     drift = [*drift_caveats(result.drift)]
     if written and out:
         answer = with_written_plan(answer, written, options, out)
@@ -211,12 +210,6 @@ def _write_report(result: Survival, written: WrittenPlan | None, out: OutputFold
 def _shows_instructions(view: View) -> bool:
     """Return True if the answer itself says how to use a written plan. Otherwise standard error does."""
     return not (view.quiet or view.is_data or view.table or view.output == Format.markdown)
-
-
-def _echo_instructions(written: WrittenPlan, folder: Path) -> None:
-    echo_source_instructions(written.change, folder)
-    for sentence in exception_instructions(written, folder):
-        echo(sentence, err=True)
 
 
 def _show_fleet(

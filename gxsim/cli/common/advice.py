@@ -1,16 +1,12 @@
 """The options that search for fixes and apply them."""
 
 from collections.abc import Sequence
-from pathlib import Path
 from typing import Annotated
 
 import typer
 
-from gxsim.cli.common.output import echo
-lazy from gxsim.analysis.edits.at_source import SourceChange
 lazy from gxsim.analysis.remediation.second_replica import confirm_replicas
 lazy from gxsim.loader.case import Case
-lazy from gxsim.report.failures.source import source_instructions
 
 ConfirmedReplicas = Annotated[
     list[str] | None,
@@ -35,8 +31,3 @@ def with_confirmed_replicas(case: Case, names: Sequence[str] | None, namespace: 
     if not names:
         return case
     return confirm_replicas(case, names, namespace)
-
-
-def echo_source_instructions(change: SourceChange, folder: Path) -> None:
-    for sentence in source_instructions(change, folder):
-        echo(sentence, err=True)

@@ -71,7 +71,7 @@ def previewing_findings(view: View, **options: Any) -> AbstractContextManager[No
 
 def _wants_preview(view: View) -> bool:
     """Return True if a person may be waiting for a full report."""
-    return can_preview() and not (view.quiet or view.is_data)
+    return can_preview() and view.shows_fixes
 
 
 def _show_report(answer: Answer, view: View, row_filter: NamespaceFilter | None, reserved_lines: int) -> None:
@@ -134,15 +134,10 @@ def _namespace_filter(answer: Answer, view: View) -> NamespaceFilter | None:
     return NamespaceFilter(scope, answer.unfiltered_tables)
 
 
-def namespace_caveat(namespace: str, cluster_wide_parts: str) -> str:
-    """Return the caveat that an answer covers only *namespace*, except for its *cluster_wide_parts*."""
-    return f"Showing {namespace} only; {cluster_wide_parts} are cluster-wide."
-
-
 def _cluster_wide_caveat(answer: Answer, namespace: str) -> str:
     """Return the caveat that says which parts of *answer* ``-n`` does not filter."""
     if answer.cluster_wide_parts:
-        return namespace_caveat(namespace, answer.cluster_wide_parts)
+        return f"Showing {namespace} only; {answer.cluster_wide_parts} are cluster-wide."
     return f"The verdict is cluster-wide; -n {namespace} only filters rows."
 
 

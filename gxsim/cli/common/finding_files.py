@@ -1,12 +1,11 @@
-"""Write the findings of ``diff`` and ``check`` for CI systems, and choose the exit code."""
+"""Write the findings of ``diff`` and ``check`` for CI systems."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Annotated, NamedTuple
 
 import typer
 
-lazy from gxsim.commands.changes.review.findings import UNRENDERED, Finding, failing_rules
 lazy from gxsim.commands.changes.review.report import finding_files
 lazy from gxsim.model.base.table import Table
 lazy from gxsim.util.atomic_write import write_file
@@ -19,14 +18,6 @@ CodeQuality = Annotated[Path | None, typer.Option(metavar="FILE", help="Write a 
 AllowUnrendered = Annotated[
     bool, typer.Option("--allow-unrendered", help="Do not fail on releases that could not be rendered.")
 ]
-
-
-def exit_code(findings: Iterable[Finding], fail_on: str) -> int:
-    """Return 1 if one of *findings* fails under *fail_on*, or else 2 if releases could not be rendered, or else 0."""
-    rules = failing_rules(findings, fail_on)
-    if rules == {UNRENDERED}:
-        return 2
-    return 1 if rules else 0
 
 
 class FindingFiles(NamedTuple):

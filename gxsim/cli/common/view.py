@@ -83,6 +83,11 @@ class View(NamedTuple):
         return self.output in (Format.json, Format.yaml, Format.csv, Format.rows)
 
     @property
+    def shows_fixes(self) -> bool:
+        """Return True if a person gets the whole report."""
+        return not (self.quiet or self.is_data)
+
+    @property
     def is_terminal(self) -> bool:
         """Return True if the output is text for a terminal."""
         return self.output in (Format.table, Format.wide)

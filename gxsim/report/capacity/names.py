@@ -4,8 +4,8 @@ from collections.abc import Iterable, Sequence
 
 from gxsim.model.k8s.names import name_in, namespace_in
 from gxsim.model.k8s.node_names import shorten_node_names
-from gxsim.report.text.name_lists import current_name_lists
-from gxsim.report.text.short_names import list_first_names, list_whole_names
+from gxsim.report.text.name_lists import current_name_lists, join_first_names
+from gxsim.report.text.short_names import list_whole_names
 
 MAX_HEADLINE_LENGTH = 88
 MAX_TWO_LINES = 172  # of a headline, with some slack for wrapping
@@ -30,7 +30,7 @@ def join_names(names: Sequence[str], max_length: int, namespace: str = "") -> st
     names = [name.removeprefix(f"{namespace}/") for name in dict.fromkeys(names)]
     text = list_whole_names(names, max_length)
     if names and len(text) > max_length and " " not in names[0] and not current_name_lists().min_names:
-        return list_first_names([name_in(names[0]), *names[1:]], 1)
+        return join_first_names([name_in(names[0]), *names[1:]], 1)
     return text
 
 

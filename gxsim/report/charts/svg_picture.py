@@ -67,7 +67,7 @@ def svg_element(picture: Picture, frame: Frame, name: str, *, label: str = "", z
             "steps": [(round(time_s, 2), values[text]) for time_s, text in steps],
         }
 
-    attributes = _labelled(label)
+    attributes = f' role="img" aria-label="{escape(label)}"' if label else ""
     if zooms:
         forms = [shorten_labels([reading.label for reading in picture.readings], letters) for letters in LABEL_LETTERS]
         chart = json.dumps(
@@ -96,10 +96,6 @@ def svg_element(picture: Picture, frame: Frame, name: str, *, label: str = "", z
         "</svg>",
     ]
     return "\n".join(parts)
-
-
-def _labelled(label: str) -> str:
-    return f' role="img" aria-label="{escape(label)}"' if label else ""
 
 
 def _hatch(name: str) -> str:

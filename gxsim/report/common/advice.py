@@ -1,6 +1,6 @@
 """Word the table ``recovery_actions`` of a result."""
 
-from collections.abc import Callable, Hashable, Iterable, Mapping
+from collections.abc import Mapping
 
 from gxsim.analysis.advice.advice_tables import ADVICE
 from gxsim.analysis.outage.outages import QUORUM
@@ -19,7 +19,9 @@ def recovery_grids(tables: Mapping[str, Table]) -> list[Grid]:
         return []
     if tables[RECOVERY_ACTIONS.name].is_deferred and omit_detail("Recovery actions", RECOVERY_ACTIONS.name):
         return []
-    actions = _group(RECOVERY_ACTIONS.read(tables), _recovery_cells)
+    groups: dict[tuple[str, ...], list[RecoveryActionRow]] = {}
+    for action in RECOVERY_ACTIONS.read(tables):
+        groups.setdefault(_recovery_cells(action), []).append(action)
     return [
         Grid(
             name=RECOVERY_ACTIONS.name,
@@ -32,28 +34,16 @@ def recovery_grids(tables: Mapping[str, Table]) -> list[Grid]:
             columns=(
                 Heading("Down"),
                 *(Heading(title, keep_if_constant=True) for title in ("Action", "Without", "With")),
-                Heading("Obstacle", keep_if_constant=any(_why_useless(group[0]) for group in actions)),
+                Heading("Obstacle", keep_if_constant=any(_why_useless(group[0]) for group in groups.values())),
             ),
-            rows=tuple(row(", ".join(map(_subject, group)), *_recovery_cells(group[0])) for group in actions),
+            rows=tuple(row(", ".join(map(_subject, group)), *cells) for cells, group in groups.items()),
         ),
     ]
 
 
-def _group(
-    rows: Iterable[RecoveryActionRow], key: Callable[[RecoveryActionRow], Hashable]
-) -> list[list[RecoveryActionRow]]:
-    groups: dict[Hashable, list[RecoveryActionRow]] = {}
-    for item in rows:
-        groups.setdefault(key(item), []).append(item)
-    return list(groups.values())
-
-
-def _recovery_downtimes_s(action: RecoveryActionRow) -> tuple[float, float]:
-    return action.left_s, action.left_with_action_s + (action.restore_s or 0.0)
-
-
 def _recovery_cells(action: RecoveryActionRow) -> tuple[str, ...]:
-    return action.action, *map(approximate_duration, _recovery_downtimes_s(action)), _why_useless(action)
+    downtimes_s = action.left_s, action.left_with_action_s + (action.restore_s or 0.0)
+    return action.action, *map(approximate_duration, downtimes_s), _why_useless(action)
 
 
 def _why_useless(action: RecoveryActionRow) -> str:

@@ -303,11 +303,7 @@ def notes_grid(notes: Sequence[Note]) -> Grid:
 
 
 def _notes_grid(rows: Sequence[tuple[Cell, ...]]) -> Grid:
-    columns = (
-        Heading("Note", keep_if_constant=True),
-        Heading("Subject", keep_if_constant=True),
-        Heading("Detail", keep_if_constant=True),
-    )
+    columns = tuple(Heading(title, keep_if_constant=True) for title in ("Note", "Subject", "Detail"))
     return Grid(name=NOTES_GRID, title="Input and assumptions", columns=columns, rows=tuple(rows))
 
 

@@ -21,12 +21,12 @@ def name_node(state: ClusterState, name: str) -> str:
 
 def shorten_nodes(sentence: str, state: ClusterState) -> str:
     """Shorten the nodes of *state* in *sentence*."""
-    return _build_shortener(state)(sentence)
+    return apply_short_names(sentence, find_short_names(state))
 
 
 def with_short_node_names(answer: Answer, state: ClusterState) -> Answer:
     """Shorten the nodes of *state* on the default screen of *answer*. Its detail tables keep full names."""
-    shorten = _build_shortener(state)
+    shorten = partial(apply_short_names, short_names=find_short_names(state))
     return replace(
         answer,
         headline=shorten(answer.headline),
@@ -37,10 +37,6 @@ def with_short_node_names(answer: Answer, state: ClusterState) -> Answer:
         second_table=answer.second_table and _shorten_grid(answer.second_table, shorten),
         foot=answer.foot.map(shorten),
     )
-
-
-def _build_shortener(state: ClusterState) -> Shorten:
-    return partial(apply_short_names, short_names=find_short_names(state))
 
 
 def _shorten_block(block: Block, shorten: Shorten) -> Block:

@@ -28,7 +28,6 @@ from gxsim.simulation.dependencies.graph import ENTRY
 FIRST_BOXES = 6  # so that what to do first is still on the first screen
 MAX_BOXES = 100  # bounds the size of the page
 MAX_NODE_NAME_LENGTH = 24
-NEEDED = "its clients need it"  # the reason of a cause that shows only in its dependants
 
 
 class BranchStart(NamedTuple):

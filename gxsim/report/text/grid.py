@@ -162,16 +162,13 @@ def with_inline_notes(grid: Grid) -> Grid:
 def with_brief_notes(grid: Grid, position: int) -> Grid:
     """Return *grid* with those notes of the row at *position* in its last cell that have a brief form."""
     notes = grid.notes.get(grid.rows[position], ())
-    cells = _extend_row(grid.rows[position], [note.brief for note in notes if note.brief])
+    *others, last = grid.rows[position]
+    cells = *others, last._replace(text="; ".join([last.text, *(note.brief for note in notes if note.brief)]))
     return replace(
         grid,
         rows=(*grid.rows[:position], cells, *grid.rows[position + 1 :]),
         notes={**grid.notes, cells: tuple(note for note in notes if not note.brief)},
     )
-
-
-def _extend_row(cells: tuple[Cell, ...], texts: list[str]) -> tuple[Cell, ...]:
-    return *cells[:-1], cells[-1]._replace(text="; ".join([cells[-1].text, *texts]))
 
 
 def drop_constant_columns(grid: Grid) -> Grid:

@@ -18,8 +18,3 @@ def list_whole_names(names: Sequence[str], width: int, max_names: int | None = N
         if len(text) <= width:
             break
     return text
-
-
-def list_first_names(names: Sequence[str], count: int = MAX_ROW_NAMES, conjunction: str = "and") -> str:
-    """Join the first *count* of *names* for a sentence, and count the rest: ``a, b, c and 4 more``."""
-    return join_first_names(names, count, conjunction)

@@ -4,7 +4,7 @@ import pytest
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.gaps.unread_policies import find_unread_policy_notes
+from gxsim.analysis.gaps.gap_notes import find_unread_policy_notes
 from gxsim.analysis.state.initial_state import build_unscheduled_state
 from gxsim.kube.netpol.connections import get_network_policies
 from gxsim.kube.netpol.peers import template_peer

@@ -4,7 +4,7 @@ import pytest
 
 from gxsim.report.common.answer import Answer
 from gxsim.report.common.caveats import NOTES_GRID
-from gxsim.report.common.pointers import Pointers
+from gxsim.report.terminal import Pointers
 from gxsim.report.text.grid import Grid
 
 ANSWER = Answer(document=dict, list_tables=lambda: ["pods", NOTES_GRID])

@@ -32,6 +32,7 @@ from gxsim.commands.changes.review.findings import (
     WARNING,
     Finding,
     FindingRow,
+    failing_rules,
     findings_table,
     has_failing_finding,
     is_failing,
@@ -149,6 +150,11 @@ class DiffResult(Difference):
         if self.misses_target and self.fail_on != "never":
             return True
         return has_failing_finding(self.all_findings, self.fail_on) or fails_as_unknown(verdict, self.fail_on)
+
+    @property
+    def exit_code(self) -> int:
+        """1 if the command ``fails``, but 2 if its only failing findings are releases that were not rendered."""
+        return 2 if failing_rules(self.all_findings, self.fail_on) == {UNRENDERED} else int(self.fails)
 
     @property
     def misses_target(self) -> bool:

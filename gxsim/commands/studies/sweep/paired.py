@@ -99,6 +99,10 @@ class Paired(CommandResult):
         """Whether a total or an expectation of the new Scenario is significantly worse."""
         return any(row.kind in (TOTAL, EXPECTATION) and row.verdict == WORSE for row in self.differences.records())
 
+    def fails_on(self, fail_on: str = "error") -> bool:
+        """Return True if ``gxsim diff --runs`` exits with 1 under *fail_on*."""
+        return self.is_worse and fail_on != "never"
+
     @property
     def harm(self) -> Verdict:
         """DEGRADED if ``is_worse``, WARNING if only single objects are, and UNKNOWN if a total cannot be compared."""

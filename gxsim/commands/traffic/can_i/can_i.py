@@ -150,6 +150,11 @@ class CanIResult(CommandResult):
         return bool(self.allowed) if self.subject and self.request else bool(len(self.grants))
 
     @property
+    def exit_code(self) -> int:
+        """2 if the input lacks what would decide the request, 1 if it is denied, and otherwise 0."""
+        return 2 if self.missing else int(self.allowed is False)
+
+    @property
     def harm(self) -> Verdict | None:
         """OK if the request is allowed and BLOCKED if it is not. A listing has none, unless it is incomplete."""
         if self.request is None or self.subject is None:
