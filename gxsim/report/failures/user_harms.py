@@ -7,13 +7,14 @@ from typing import NamedTuple
 from gxsim.analysis.base.assumed_load import Assumption
 from gxsim.analysis.inputs.input_summary import InputSummary
 from gxsim.analysis.outage.effects import Effect, FailedConnections
-from gxsim.analysis.outage.impact import Impact
+from gxsim.analysis.outage.impact import Impact, worst_verdict
 from gxsim.analysis.outage.user_harms import MIN_WHOLE_SHARE, HarmKind, UserHarm, longest_downtime_s
 from gxsim.model.k8s.names import name_in
 from gxsim.report.capacity.names import first_that_fits
-from gxsim.report.common.assumed import mark_assumed
+from gxsim.report.common.assumed import assumed_caveats, mark_assumed
 from gxsim.report.failures.data_recovery import loses_recent_writes, name_holder
 from gxsim.report.failures.impacts import describe_entry_points
+from gxsim.report.failures.overloads import find_overload_assumption
 from gxsim.report.text.formatting import UNTIL_REPAIR, approximate_duration, counted, listed, percent, plural
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE, SERVICE
 
@@ -100,6 +101,15 @@ def find_share_assumption(harm: UserHarm, beginning: InputSummary | None) -> Ass
     """Return the assumed rate behind the share of requests that *harm* stops, unless it stops all of them."""
     has_share = harm.kind is HarmKind.REQUESTS and not harm.is_total
     return beginning.assumed.requests if has_share and beginning else None
+
+
+def load_caveats(impacts: Sequence[Impact], harms: Sequence[UserHarm], beginning: InputSummary | None) -> list[str]:
+    """Name the assumed usage or rate behind the overload or the share of requests in the headline."""
+    verdict = worst_verdict(impacts)
+    assumption = find_overload_assumption((impact for impact in impacts if impact.verdict is verdict), beginning)
+    if assumption is None and harms:
+        assumption = find_share_assumption(harms[0], beginning)
+    return assumed_caveats(assumption)
 
 
 def describe_request_share(share: float) -> str:

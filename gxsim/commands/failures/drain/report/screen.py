@@ -55,7 +55,7 @@ from gxsim.report.failures.overloads import overload_clause, overloaded_already_
 from gxsim.report.failures.races import race_clause, race_facts, race_grids
 from gxsim.report.failures.stores import with_store_notes
 from gxsim.report.failures.unknown_starts import describe_unprobed
-from gxsim.report.failures.user_fixes import load_caveats
+from gxsim.report.failures.user_harms import load_caveats
 from gxsim.report.sections.node_pools import describe_pool_response, pool_grids
 from gxsim.report.text.formatting import counted, duration, listed, time_range
 from gxsim.simulation.dependencies.graph import GROUP

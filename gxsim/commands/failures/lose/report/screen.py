@@ -46,7 +46,7 @@ from gxsim.report.failures.missing_nodes import describe_missing_nodes, with_mis
 from gxsim.report.failures.overloads import overload_clause, overloaded_already_facts, with_load
 from gxsim.report.failures.races import race_clause, race_facts, race_grids
 from gxsim.report.failures.stores import name_undecided_stores, with_store_notes
-from gxsim.report.failures.user_fixes import load_caveats
+from gxsim.report.failures.user_harms import load_caveats
 from gxsim.report.sections.node_pools import describe_pool_response, pool_grids
 from gxsim.report.text.formatting import (
     UNTIL_REPAIR,

@@ -37,7 +37,7 @@ from gxsim.report.failures.arrange_risks import attach_fixes
 from gxsim.report.failures.data_recovery import disk_loss_facts
 from gxsim.report.failures.impact_table import impact_details, impact_grid
 from gxsim.report.failures.races import race_caveats, race_facts, race_grids
-from gxsim.report.failures.user_fixes import load_caveats
+from gxsim.report.failures.user_harms import load_caveats
 from gxsim.report.sections.beyond_horizon import horizon_caveats
 from gxsim.report.sections.node_pools import describe_pool_response, find_pool_tables
 from gxsim.util.sentences import Option, gxsim_command, join_sentences
