@@ -34,16 +34,16 @@ NO_FORMULAS = "tex2jax_ignore mathjax_ignore"  # MathJax 2 and 3 leave dollar si
 _SPELLING: ContextVar[Callable[[Part], Part]] = ContextVar("spelling", default=lambda part: part)
 
 
-def answer_html(answer: Answer, *, figure: str = "", footer: str = "", max_rows: int | None = MAX_ROWS) -> str:
+def answer_html(answer: Answer, *, figure: str = "", footer: str = "") -> str:
     """Return all of *answer* with its details collapsed. *figure* and *footer* are HTML."""
     return cell_html(
         verdict_html(answer),
         figure,
-        findings_html(answer, max_rows),
-        *(table_html(grid, max_rows) for grid in answer.grids),
+        findings_html(answer, MAX_ROWS),
+        *(table_html(grid, MAX_ROWS) for grid in answer.grids),
         changes_html(answer),
         foot_html(answer),
-        details_html(answer, max_rows),
+        details_html(answer, MAX_ROWS),
         footer,
     )
 

@@ -1,25 +1,20 @@
 """Describe how a change of nodes affects the monthly cost."""
 
 from gxsim.analysis.placement.cost import ADDED, AFTER, BEFORE, REMOVED, SETTLED, CostRow
-from gxsim.loader.nodes.prices import PRICE, format_money
+from gxsim.loader.nodes.prices import format_money
 from gxsim.model.base.table import Table
 from gxsim.util.units import counted
 
 SPOT_ON_DEMAND = "Spot nodes are counted at on-demand prices."
 
 
-def cost_lines(cost: Table[CostRow], *, unknown: bool = True) -> list[str]:
-    """Summarise the monthly cost before and after. The list is empty if no node is added or removed.
-
-    If none of the added or removed nodes has a price, the line is returned only when *unknown* is True.
-    """
+def cost_lines(cost: Table[CostRow]) -> list[str]:
+    """Summarise the monthly cost before and after. The list is empty unless an added or removed node has a price."""
     rows = {row.which: row for row in cost.records()}
     changed = [which for which in (ADDED, REMOVED) if which in rows and rows[which].nodes]
     priced = {which for which, row in rows.items() if row.nodes and row.cost_per_month is not None}
-    if not changed or (priced.isdisjoint(changed) and not unknown):
+    if priced.isdisjoint(changed):
         return []
-    if not priced:
-        return [f"Cost is unknown. Set an hourly price with price= or the {PRICE} annotation."]
     amounts = {which: format_money(row.cost_per_month, row.currency) for which, row in rows.items()}
     changes = "; ".join(f"{counted(rows[which].nodes, 'node')} {which}: {amounts[which]}" for which in changed)
     return [f"Monthly cost: {amounts[BEFORE]} → {amounts[AFTER]} ({changes}).", *_spot_lines(cost)]

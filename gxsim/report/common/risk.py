@@ -31,7 +31,7 @@ USERS_PREFIX = "users in "
 class Risk:
     """A harm to *subject*, which belongs to *application*.
 
-    ``build_risk`` makes one from impacts. ``attach_fixes`` then adds their fixes, and merges those that are alike.
+    ``describe_record`` makes one. ``attach_fixes`` then adds their fixes, and merges those that are alike.
 
     Attributes
     ----------

@@ -8,10 +8,9 @@ from gxsim.analysis.outage.user_harms import find_population_share
 from gxsim.analysis.targets.applications import ALL_USERS, CONTROL_PLANE_APPLICATION, DNS_APPLICATION, ApplicationKind
 from gxsim.analysis.targets.judge import Judge, Judgement
 from gxsim.analysis.targets.mechanisms import Mechanism
-from gxsim.analysis.targets.risk_records import RiskRecord, build_record
+from gxsim.analysis.targets.risk_records import RiskRecord
 from gxsim.analysis.targets.risk_records import list_keys as list_keys
-from gxsim.analysis.targets.root_causes import Consequence, RootCause, find_workload
-from gxsim.analysis.targets.stakes import Stake
+from gxsim.analysis.targets.root_causes import Consequence, find_workload
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.report.common.risk import USERS_PREFIX, Risk
 from gxsim.report.failures.dependants import VERBS, choose_verbs, name_affected, name_dependants
@@ -42,25 +41,6 @@ MAX_BROKEN_NAMES = 4
 GENERATED_SUFFIX = re.compile(
     r"-(?:(?=\d*[a-f])(?=[a-f]*\d)[0-9a-f]{10,}|[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12})$"
 )
-
-
-def build_risk(
-    judge: Judge,
-    impacts: Sequence[Impact],
-    stake: Stake,
-    *,
-    harm: str,
-    mechanism: Mechanism | None = None,
-    why: str = "",
-    downtimes_s: Sequence[float] = (),
-    cause: RootCause | None = None,
-) -> Risk:
-    """Return the risk to the workload behind the first of *impacts*. *cause* knows what it takes down.
-
-    *why* replaces the words for the *mechanism*. Pass *cause* through ``focus_on_victim`` first, and take its impacts.
-    """
-    record = build_record(judge, impacts, stake, cause)
-    return describe_record(judge, record, harm=harm, mechanism=mechanism, why=why, downtimes_s=downtimes_s)
 
 
 def describe_record(

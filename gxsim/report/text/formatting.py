@@ -21,10 +21,10 @@ def duration(seconds: float | None) -> str:
     return "–" if seconds is None else human_duration(seconds)
 
 
-def approximate_range(durations_s: Collection[float], endless: str = UNTIL_REPAIR) -> str:
-    """Summarise several durations as ``~6m`` or ``6-8m``. *endless* is the phrase for inf."""
+def approximate_range(durations_s: Collection[float]) -> str:
+    """Summarise several durations as ``~6m`` or ``6-8m``."""
     shortest_s, longest_s = min(durations_s), max(durations_s)
-    shortest, longest = approximate_duration(shortest_s, endless), approximate_duration(longest_s, endless)
+    shortest, longest = approximate_duration(shortest_s), approximate_duration(longest_s)
     if shortest == longest:
         return longest
     if not 1 <= longest_s < math.inf:

@@ -317,7 +317,7 @@ def _cost(review: DiffResult) -> list[str]:
     """Return sentences on how the cost of the nodes changes, or none if a finding already reports that."""
     if review.has_assumed_nodes or any(finding.rule == "cost" for finding in review.all_findings):
         return []
-    return cost_lines(review.cost, unknown=False)
+    return cost_lines(review.cost)
 
 
 def _describe_other_namespaces(review: DiffResult, scoped: DiffResult) -> Iterator[str]:

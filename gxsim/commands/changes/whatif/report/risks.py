@@ -13,7 +13,7 @@ from gxsim.analysis.outage.outages import CONTROL_PLANE
 from gxsim.analysis.outage.races import find_blocked_share, find_outage_share, find_pending_share
 from gxsim.analysis.targets.judge import Judge, Status
 from gxsim.analysis.targets.mechanisms import Mechanism, MechanismFinder, find_protected_workload, split_reason
-from gxsim.analysis.targets.risk_records import identify_fallout, list_keys
+from gxsim.analysis.targets.risk_records import build_record, identify_fallout, list_keys
 from gxsim.analysis.targets.root_causes import Consequence
 from gxsim.analysis.targets.severe_harm import SevereHarm, classify_severe_harm
 from gxsim.analysis.targets.stakes import Urgency, weigh_impact
@@ -40,7 +40,7 @@ from gxsim.report.common.risk import Risk
 from gxsim.report.failures.arrange_risks import is_on_removed_node, merge_risks
 from gxsim.report.failures.impact_rows import describe_row
 from gxsim.report.failures.mechanisms import describe_mechanism, describe_preemption, mechanism_key
-from gxsim.report.failures.risks import build_risk, describe_victims, name_subject
+from gxsim.report.failures.risks import describe_record, describe_victims, name_subject
 from gxsim.report.text.formatting import UNTIL_REPAIR, approximate_duration, listed
 from gxsim.simulation.dependencies.graph import GROUP
 from gxsim.simulation.reasons import Reason, ReasonCode
@@ -139,7 +139,7 @@ class ChangeRisks:
         judge = self._before
         row = describe_row(impact, "", self._mechanisms.of_impact(impact))
         stake = weigh_impact(judge, impact, Status.UNTARGETED)
-        risk = build_risk(judge, [impact], stake, harm=row.effect, mechanism=row.mechanism)
+        risk = describe_record(judge, build_record(judge, [impact], stake), harm=row.effect, mechanism=row.mechanism)
         risk = replace(risk, fixes=select_fixes(self._fixes, [name_obstacle(impact)]))
         if protected := find_protected_workload(judge, row.mechanism):
             return replace(risk, subject=protected, name=name_subject(judge, protected))

@@ -340,7 +340,7 @@ def _sort_cost_facts(facts: Sequence[str]) -> Foot:
 
 def _cost_facts(result: WhatIf) -> list[str]:
     """Give the cost right after the change, and once the autoscalers have scaled down if it affects that."""
-    facts = cost_lines(result.difference.cost, unknown=False)
+    facts = cost_lines(result.difference.cost)
     if result.scale_down and result.changes_scale_down:
         facts += describe_settled_cost(result.scale_down, result.cost, result.baseline_cost)
         facts += describe_keeping_pods(result.scale_down)
