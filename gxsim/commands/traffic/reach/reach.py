@@ -375,7 +375,7 @@ def _with_notes(answer: ReachResult, connections: ConnectionEvaluator) -> ReachR
         reason = f"not in the input; assumed to have the label k8s-app=kube-dns in kube-system, and UDP {DNS_PORT.port}"
         notes.append(Note(category=ASSUMED, subject="DNS pods", reason=reason))
     if not cluster.nodes:
-        beginning = replace(beginning, pending=PENDING_PODS.build(()), without_nodes=len(beginning.pending))
+        beginning = replace(beginning, pending=PENDING_PODS.build(()))
     return replace(answer, beginning=beginning.with_notes(notes))
 
 
