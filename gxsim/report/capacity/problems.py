@@ -25,7 +25,7 @@ from gxsim.report.common.answer import verdict_tone
 from gxsim.report.common.block import Block
 from gxsim.report.common.scheduler_reasons import filter_error
 from gxsim.report.text.formatting import counted, listed, plural
-from gxsim.report.text.short_names import list_first_names
+from gxsim.report.text.name_lists import join_first_names
 from gxsim.simulation.reasons import brief_text
 from gxsim.util.sentences import NamedNode, Sentence, join_sentences
 from gxsim.util.units import human_bytes, human_cpu
@@ -184,6 +184,6 @@ def describe_redundancy_saving(saving: RedundancySaving) -> str:
     if not saving.nodes:
         optional = plural(saving.planned, "the new node", "the new nodes")
     return (
-        f"You can skip {optional} if a replica of {list_first_names(saving.workloads, 2)} may stay Pending until "
+        f"You can skip {optional} if a replica of {join_first_names(saving.workloads, 2)} may stay Pending until "
         "repair; the other replicas keep serving."
     )
