@@ -1,7 +1,6 @@
 """What ``size`` concludes, advises and says for each fact of a result. The results are built by hand."""
 
 import math
-from functools import cache
 
 import pytest
 
@@ -21,7 +20,7 @@ from gxsim.analysis.capacity.requests.right_sizing import (
     RequestDecisionRow,
 )
 from gxsim.analysis.capacity.sizing.after_rollouts import ROLLOUT_SHORTAGES, LastingPlan, RolloutRisk
-from gxsim.analysis.capacity.sizing.limit import RESERVE, RULE, SizeLimit
+from gxsim.analysis.capacity.sizing.limit import RESERVE, RESOURCE, RULE, SizeLimit
 from gxsim.analysis.capacity.sizing.load_changes import LoadChanges
 from gxsim.analysis.capacity.sizing.orders import CheckedPlan, OrderCheck, OrderShortageRow
 from gxsim.analysis.capacity.sizing.result import PREEMPTING, SizeArguments
@@ -214,6 +213,11 @@ CASES = {
     "add beside uncounted pods": (ADD | UNCOUNTED, AT_RISK, [fix(ADDITION)]),
     "add one of several shapes": (ADD | alone("", ""), AT_RISK, [fix(ADDITION)]),
     "add the only sound shape": (ADD | alone("", "it misses a reserve"), AT_RISK, [fix(ADDITION)]),
+    "add for a resource": (
+        ADD | counted_as(requests=1, failure=1) | {"limit": SizeLimit(RESOURCE, "cpu", "shop/web")},
+        AT_RISK,
+        [fix(ADDITION)],
+    ),
     "create": (ADD | {"present": 0}, OK, [to_do(ADDITION)]),
     "create in two currencies": (
         ADD | {"present": 0, "currencies": ("EUR", "USD")},
@@ -434,7 +438,6 @@ CASES = {
 }
 
 
-@cache
 def answer(name):
     return advise(build_sizing(CASES[name][0]))
 

@@ -1,5 +1,6 @@
 """The decisions by which ``size`` arrives at its result, each over the values that it needs."""
 
+from fractions import Fraction
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -11,6 +12,8 @@ from gxsim.analysis.capacity.sizing.result import REMOVED
 from gxsim.analysis.capacity.sizing.verification import SavingViolation, Situation
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.impact import Impact
+from gxsim.analysis.placement.place import place_case
+from gxsim.commands.capacity.size.load_sizing import _find_exceeded_quotas, qualify_for_load
 from gxsim.commands.capacity.size.resilience_table import (
     RESILIENCE,
     ResilienceRow,
@@ -30,6 +33,7 @@ from gxsim.commands.capacity.size.size import (
     _right_size,
 )
 from gxsim.model.base.object_ref import ObjectRef
+from gxsim.util.units import Quantity
 from tests.support import builders as b
 from tests.support.cases.sizings import (
     CLUSTER,
@@ -247,3 +251,16 @@ def test_costs_are_compared_only_if_a_node_goes(original, fields, counts):
     changed = SimpleNamespace(case=place_cluster().case, removed_nodes=())
     cost = _add_cost_change(build_sizing(fields), nodes, changed).cost
     assert (cost and [row.nodes for row in cost.records() if row.nodes]) == counts
+
+
+@pytest.mark.parametrize(("max_pods", "is_exceeded"), [(2, True), (3, False), (4, False)])
+def test_a_quota_is_raised_only_if_the_pods_exceed_it(max_pods, is_exceeded):
+    lifted = b.resource("ResourceQuota", "shop/pods", spec={"hard": {"pods": "99"}})
+    state = place_case(gxsim.load([*CLUSTER, lifted])).state
+    raised = _find_exceeded_quotas(state, {"shop/pods": {"pods": Quantity(Fraction(max_pods))}})
+    assert list(raised) == (["shop/pods"] if is_exceeded else [])
+
+
+def test_a_result_without_a_plan_is_not_qualified_for_its_load():
+    result = build_sizing(not_fitting())
+    assert qualify_for_load(result, place_cluster().case, suite=None) is result
