@@ -59,7 +59,16 @@ APPS = [
 ]
 SPOT_NODES = [b.node(name, labels={CAPACITY_TYPE_LABEL: "spot"}, ready=True) for name in "cd"]
 STORE = served("shop/store", "cd", containers=[b.container(image="redis:7")])
+
+
+def softly_spread(name):
+    rule = {"topologyKey": b.HOSTNAME, "maxSkew": 1, "whenUnsatisfiable": "ScheduleAnyway"}
+    rule["labelSelector"] = {"matchLabels": {"app": name}}
+    return served(f"shop/{name}", "bd", pod_spec={"topologySpreadConstraints": [rule], "tolerations": tolerating(300)})
+
+
 CLUSTERS = {
+    "soft rules": b.snapshot(*NODES, *ADD_ON, *APPS, *softly_spread("api"), *softly_spread("search")),
     "shop": b.snapshot(*NODES, *ADD_ON, *APPS),
     "partial": b.snapshot(*NODES, *served("shop/cart", "a")),
     "pending": b.snapshot(*NODES, *ADD_ON, *APPS, b.deployment("shop/big", 1, cpu="9"), b.service("shop/big")),

@@ -1,5 +1,6 @@
 """One result of ``survive`` for each situation that its verdict or its report tells apart."""
 
+from dataclasses import replace
 from functools import cache
 from math import inf
 
@@ -95,6 +96,9 @@ SITUATIONS = {  # the outcomes, and the options of ``survival``
     "accepted": ({"b": [DB, harm("db", Effect.DATA_LOST)], "a": [down("cart", inf)]}, ACCEPT_ALL),
     "partly-accepted": ({"b": [DB], "a": [down("cart", inf)]}, {"limit": "10m", "accept": ["shop/db"]}),
     "luck": ({}, {"limit": "2m"}),
+    "soft-rules": ({}, {"cluster": "soft rules", "limit": "2m"}),
+    "undecided-client": ({"b": [DB, replace(at_risk("mail"), downtime_s=inf)]}, {"limit": "10m"}),
+    "down-now-and-pause": ({"c": [down("report")]}, {"cluster": "pending", "limit": "10m"}),
     "luck-and-missed": ({"a": [CART]}, {"limit": "2m", "owner": "team"}),
 }
 

@@ -183,3 +183,26 @@ def test_why_a_service_is_down_before_any_failure(objects, why):
     result = assess._describe_baseline(sweep, Judge(Suite(), sweep.classifier), "")
     assert [(row.service, row.why) for row in result.failing_before.records()] == [("shop/web", why)]
     assert (result.services["data/api"], result.anyway, result.has_services) == (True, (), True)
+
+
+def test_a_client_of_services_that_are_down_names_the_first():
+    objects = [b.service(f"shop/{name}") for name in ("web", "db", "queue")]
+    objects += [b.deployment("shop/web"), b.deployment("shop/db", cpu="9"), b.deployment("shop/queue", cpu="9")]
+    needs = [{"from": "shop/Deployment/web", "to": f"shop/{name}", "source": "test"} for name in ("queue", "db")]
+    sweep = assess.create_sweep(
+        gxsim.load([*NODES, *objects, b.document("Model", needs=needs)]), Suite(), AssessOptions()
+    )
+    *direct, client = assess._describe_baseline(sweep, Judge(Suite(), sweep.classifier), "").failing_before.records()
+    assert [row.service for row in direct] == ["shop/db", "shop/queue"]
+    assert (client.service, client.why) == ("shop/web", "it depends on shop/db, which is down")
+
+
+@pytest.mark.parametrize(
+    ("options", "is_reused"),
+    [({}, True), ({"horizon_s": 600.0}, False), ({"duration_s": 60.0}, False), ({"at_s": 30.0}, False)],
+)
+def test_the_score_reuses_only_runs_like_its_own(create_sweep, options, is_reused):
+    sweep = FailureSweep(create_sweep().start, **{"horizon_s": assess.HORIZON_S} | options)
+    failure = sweep.node_sets(1)[0]
+    sweep.simulated[failure] = replace(sweep.predict(failure), metrics={"service_impact": ()})
+    assert (failure in create_search(sweep, 0).impacts_for_score()) == is_reused
