@@ -27,11 +27,11 @@ def can_fork() -> bool:
 
 @contextmanager
 def start_forks[Item, Result](
-    function: Callable[[Item], Result], items: Sequence[Item], workers: int
+    function: Callable[[Item], Result], items: Sequence[Item], workers: int, *, niceness: int = 0
 ) -> Iterator[Iterator[Arrival[Result]]]:
     """Start copies of this process, and yield an iterator of ``function(item)`` for each item as it arrives.
 
-    A worker that loses a result is not replaced. All workers end with the block.
+    A worker that loses a result is not replaced. All workers end with the block. *niceness* lowers their priority.
     """
     unassigned = iter(range(len(items)))
     running: dict[Connection, int] = {}
@@ -49,7 +49,7 @@ def start_forks[Item, Result](
     with ExitStack() as cleanup:
         for _ in range(min(workers, len(items))):
             with suppress(OSError):  # the limit on processes or memory is reached
-                _assign(_fork(lambda index: function(items[index]), cleanup), unassigned, running)
+                _assign(_fork(lambda index: function(items[index]), cleanup, niceness), unassigned, running)
         yield collect()
 
 
@@ -67,7 +67,7 @@ def _assign(worker: Connection, unassigned: Iterator[int], running: dict[Connect
     worker.send(index)
 
 
-def _fork(compute: Callable[[int], Any], cleanup: ExitStack) -> Connection:
+def _fork(compute: Callable[[int], Any], cleanup: ExitStack, niceness: int) -> Connection:
     """Start a worker that *cleanup* ends. It ignores Ctrl-C, which a terminal sends to every process."""
     parent_end, child_end = multiprocessing.Pipe()
     cleanup.enter_context(parent_end)
@@ -78,7 +78,7 @@ def _fork(compute: Callable[[int], Any], cleanup: ExitStack) -> Connection:
         with warnings.catch_warnings(action="ignore", category=DeprecationWarning):  # about the progress thread
             pid = os.fork()
         if pid == 0:
-            _serve(compute, child_end)
+            _serve(compute, child_end, niceness)
         cleanup.callback(_stop, pid)
     finally:
         child_end.close()
@@ -86,9 +86,10 @@ def _fork(compute: Callable[[int], Any], cleanup: ExitStack) -> Connection:
     return parent_end
 
 
-def _serve(compute: Callable[[int], Any], parent: Connection) -> NoReturn:
+def _serve(compute: Callable[[int], Any], parent: Connection, niceness: int) -> NoReturn:
     """Answer each index that *parent* sends, until it closes the connection or dies."""
     try:
+        os.nice(niceness)
         for connection in _WORKERS:
             connection.close()
         signal.signal(signal.SIGTERM, signal.SIG_DFL)

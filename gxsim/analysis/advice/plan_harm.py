@@ -14,7 +14,7 @@ import numpy as np
 
 from gxsim.analysis.advice.plan_nodes import SHORTAGES, find_nodes_for_failures, list_crowded_nodes
 from gxsim.analysis.advice.trial import Trial
-from gxsim.analysis.fit.displaced_pods import belongs_to_node, pods_on_nodes
+from gxsim.analysis.fit.displaced_pods import belongs_to_node
 from gxsim.analysis.fit.orders import can_strand_pod
 from gxsim.analysis.fit.outcomes import pending_reason
 from gxsim.analysis.inputs.input_summary import rejected_pods_table
@@ -45,6 +45,7 @@ from gxsim.analysis.targets.scheduling_orders import compare_orders, list_strand
 from gxsim.kube.controllers.disruption.pdb import pdbs_for_pod
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import pod_workload_key
+from gxsim.kube.state.selection import pods_on_nodes
 from gxsim.model.spec.fault import Fault, FaultSelector
 from gxsim.model.spec.suite import Disruption
 from gxsim.simulation.reasons import brief_text

@@ -19,7 +19,6 @@ from gxsim.analysis.advice.fix_sentences import describe_untried
 from gxsim.analysis.advice.try_fix import TrialBudget, explain_budget, try_fix
 from gxsim.analysis.base.fix_table import Effort, Fix, Label, TreatedRisk, select_fixes
 from gxsim.analysis.base.short_node_names import shorten_nodes_in_fixes
-from gxsim.analysis.fit.displaced_pods import pods_on_nodes
 from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.outage.effects import FailedConnections, Overloaded
 from gxsim.analysis.outage.impact import Impact
@@ -49,6 +48,7 @@ from gxsim.analysis.targets.risk_records import RiskRecord, defer_repeats, has_l
 from gxsim.analysis.targets.root_causes import Harm, RootCause
 from gxsim.analysis.targets.tiers import MAX_BLOCKS, Tier, choose_leading, find_leading_tiers
 from gxsim.kube.state import pod_workload_key
+from gxsim.kube.state.selection import pods_on_nodes
 from gxsim.model.base.table import Table
 from gxsim.model.spec.suite import Disruption
 from gxsim.util.sentences import Command

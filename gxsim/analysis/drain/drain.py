@@ -54,7 +54,6 @@ from gxsim.analysis.drain.metrics import merge_runs
 from gxsim.analysis.drain.outages import find_affected_pods
 from gxsim.analysis.drain.pod_timings import find_extreme_timings
 from gxsim.analysis.edits.revisions import apply_changes
-from gxsim.analysis.fit.displaced_pods import pods_on_nodes
 from gxsim.analysis.gaps.assumed_cluster import notes_on_chosen_nodes, notes_on_unknown_placement, with_nodes_assumed
 from gxsim.analysis.gaps.external_controllers import workloads_on_nodes
 from gxsim.analysis.inputs.case import Input, resolve_case, with_settled_hpas
@@ -73,6 +72,7 @@ from gxsim.analysis.runs.work_budget import FIX_WORK, WorkBudget, count_work
 from gxsim.analysis.targets.scheduling_orders import choose_worst_order
 from gxsim.analysis.targets.suite import SuiteInput, resolve_suite
 from gxsim.errors import ScenarioError
+from gxsim.kube.state.selection import pods_on_nodes
 from gxsim.loader.case import Case
 from gxsim.loader.files.fields import as_list
 from gxsim.model.base.table import Table

@@ -21,7 +21,7 @@ from gxsim.analysis.drain.drain_run import find_drain_blockers, find_side_effect
 from gxsim.analysis.drain.evictions import build_eviction_table
 from gxsim.analysis.edits.rollout_result import NodeRemoval, RolloutResult
 from gxsim.analysis.edits.rollout_tables import DriftedNodeRow
-from gxsim.analysis.fit.displaced_pods import belongs_to_node, pods_on_nodes
+from gxsim.analysis.fit.displaced_pods import belongs_to_node
 from gxsim.analysis.inputs.case import with_settled_hpas
 from gxsim.analysis.outage.lost_files import predict_lost_files
 from gxsim.analysis.placement.place import BATCH_KINDS
@@ -33,6 +33,7 @@ from gxsim.kube.kubelet.node_local_data import required_paths
 from gxsim.kube.node_pools.disruption import pods_to_move
 from gxsim.kube.state import NO_OWNER, ClusterState, pod_workload_key, pod_workload_kind
 from gxsim.kube.state.ownership import describe_unsimulated_owner
+from gxsim.kube.state.selection import pods_on_nodes
 from gxsim.kube.state.volume_nodes import disk_nodes
 from gxsim.simulation.reasons import Cause, Reason, ReasonCode
 from gxsim.simulation.results.pod_reasons import volume_blocker

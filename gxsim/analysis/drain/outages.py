@@ -12,11 +12,10 @@ from gxsim.analysis.drain.blockers import (
     Obstacle,
 )
 from gxsim.analysis.drain.downtime import DowntimeRange, QuorumDowntime, ServiceDowntime
-from gxsim.analysis.fit.displaced_pods import pods_on_nodes
 from gxsim.kube.controllers.disruption.pdb import pdbs_for_pod
 from gxsim.kube.datastores.catalog import keeps_data
 from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owner, pod_workload_key
-from gxsim.kube.state.selection import service_pod_mask
+from gxsim.kube.state.selection import pods_on_nodes, service_pod_mask
 from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.simulation.dependencies.graph import group_vertex
 from gxsim.simulation.dependencies.health import Health

@@ -2,7 +2,7 @@
 
 import math
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Sequence
 from enum import Enum, auto
 from itertools import chain
 
@@ -17,6 +17,7 @@ from gxsim.kube.scheduler.nodes import NodeTable
 from gxsim.kube.state import NO_OWNER, PENDING, READY, ClusterState, pod_workload_kind
 from gxsim.kube.state.operators import returns_with_node
 from gxsim.kube.state.provided_volumes import find_volume_providers
+from gxsim.kube.state.selection import pods_on_nodes
 from gxsim.model.k8s.operator_profile import REPLICAS
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.simulation.reasons import Reason, ReasonCode
@@ -38,13 +39,6 @@ class NodeDisruption(Enum):
     FAILURE = auto()
     FAILOVER = auto()
     DRAIN = auto()
-
-
-def pods_on_nodes(state: ClusterState, nodes: Iterable[int]) -> list[int]:
-    """Return the rows of the active pods on the given node rows."""
-    is_selected = np.zeros(len(state.nodes) + 1, bool)  # Pending pods index the extra, last entry
-    is_selected[list(nodes)] = True
-    return np.flatnonzero(state.pod_active & is_selected.take(state.pod_node)).tolist()
 
 
 def belongs_to_node(state: ClusterState, pod: int) -> bool:

@@ -5,7 +5,7 @@ from collections.abc import Collection
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from gxsim.analysis.fit.displaced_pods import is_pinned_to_nodes, pods_on_nodes
+from gxsim.analysis.fit.displaced_pods import is_pinned_to_nodes
 from gxsim.analysis.fit.sampling import name_failure
 from gxsim.analysis.runs.parallel import Nodes
 from gxsim.kube.node_pools.repair import assume_repairs
@@ -13,6 +13,7 @@ from gxsim.kube.node_pools.scale_up import can_trigger_scale_up, plan_scale_up, 
 from gxsim.kube.scheduler import Decision, Framework, SchedulerProfile
 from gxsim.kube.state import ClusterState, pod_workload_key
 from gxsim.kube.state.node_pools import PoolActivity
+from gxsim.kube.state.selection import pods_on_nodes
 from gxsim.kube.state.usage import PodUsage, host_usage, usable_memory_bytes
 from gxsim.model.k8s.fit_error import Constraint
 from gxsim.model.k8s.node import zone_of

@@ -10,7 +10,6 @@ from operator import gt
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.fit.displaced_pods import pods_on_nodes
 from gxsim.analysis.runs.preemption import Preemptor, find_preemptors
 from gxsim.analysis.runs.runner import SimulationStart, create_simulation
 from gxsim.kube.controllers.common.names import HASH_LABEL
@@ -32,6 +31,7 @@ from gxsim.kube.state import (
 from gxsim.kube.state.applied_objects import store_objects
 from gxsim.kube.state.columns import REPLICA_SET_CREATE_ERROR
 from gxsim.kube.state.records import APISERVER, CONTROLLERS, SCHEDULER
+from gxsim.kube.state.selection import pods_on_nodes
 from gxsim.kube.state.timeline import Timeline
 from gxsim.loader.case import Case
 from gxsim.model.base.object_ref import KindAndName

@@ -20,7 +20,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.fit.displaced_pods import NodeDisruption, pods_on_nodes, rescheduling_blocker
+from gxsim.analysis.fit.displaced_pods import NodeDisruption, rescheduling_blocker
 from gxsim.analysis.outage.damage import Damage, EvaluationMethod
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.failovers import predict_failovers
@@ -38,6 +38,7 @@ from gxsim.kube.kubelet.pod_network import find_network_daemon_sets
 from gxsim.kube.kubelet.pod_timing import PodLifecycles
 from gxsim.kube.state import NO_OWNER
 from gxsim.kube.state.operators import is_marked
+from gxsim.kube.state.selection import pods_on_nodes
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.catalogue.lookup import find_software
 from gxsim.model.k8s.node import zone_of

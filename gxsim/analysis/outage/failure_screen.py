@@ -16,7 +16,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.analysis.fit.checker import FitChecker
-from gxsim.analysis.fit.displaced_pods import NodeDisruption, is_reschedulable, pods_on_nodes
+from gxsim.analysis.fit.displaced_pods import NodeDisruption, is_reschedulable
 from gxsim.analysis.outage.overload_screen import OverloadScreen
 from gxsim.analysis.runs.failures import Failure, FailureKind
 from gxsim.analysis.runs.parallel import Nodes
@@ -27,7 +27,7 @@ from gxsim.kube.scheduler import Framework, SchedulerProfile
 from gxsim.kube.state import MEMORY, NO_OWNER, PENDING, ClusterState
 from gxsim.kube.state.operators import managed_groups
 from gxsim.kube.state.roles import current_leader
-from gxsim.kube.state.selection import one_off_pods, pods_on_unknown_nodes
+from gxsim.kube.state.selection import one_off_pods, pods_on_nodes, pods_on_unknown_nodes
 from gxsim.kube.state.usage import host_usage, max_pod_memory
 from gxsim.loader.case import Case
 from gxsim.simulation.dependencies.dead_endpoints import ErrorExposure

@@ -7,7 +7,7 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.fit.displaced_pods import NodeDisruption, belongs_to_node, pods_on_nodes, rescheduling_blocker
+from gxsim.analysis.fit.displaced_pods import NodeDisruption, belongs_to_node, rescheduling_blocker
 from gxsim.analysis.fit.packing.groups import build_packing_problem
 from gxsim.analysis.fit.packing.layout import PodLayout
 from gxsim.analysis.fit.placer import recreate
@@ -21,7 +21,7 @@ from gxsim.kube.scheduler import trial_state
 from gxsim.kube.scheduler.nodes import NodeTable
 from gxsim.kube.scheduler.plugins.node_unschedulable import CORDON
 from gxsim.kube.state import PENDING, PHASE_RUNNING, READY, ClusterState, pod_workload_key, pod_workload_kind
-from gxsim.kube.state.selection import term_selects
+from gxsim.kube.state.selection import pods_on_nodes, term_selects
 from gxsim.kube.state.volume_nodes import disk_nodes
 from gxsim.model.k8s.pod import PodTemplate, is_tolerated
 from gxsim.model.k8s.volume_drivers import is_exclusive

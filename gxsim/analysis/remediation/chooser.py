@@ -12,7 +12,7 @@ from functools import cached_property, reduce
 from itertools import chain
 from typing import NamedTuple
 
-from gxsim.analysis.fit.displaced_pods import NodeDisruption, pods_on_nodes
+from gxsim.analysis.fit.displaced_pods import NodeDisruption
 from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.outage.effects import Effect, ErrorCause, FailedConnections, Overloaded, Pauses
 from gxsim.analysis.outage.impact import Impact, is_election, is_route
@@ -56,6 +56,7 @@ from gxsim.kube.kubelet.image_pulls import Images
 from gxsim.kube.kubelet.node_local_data import find_misplaced_data
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import PENDING, ClusterState, pod_workload_key
+from gxsim.kube.state.selection import pods_on_nodes
 from gxsim.loader.case import Case
 from gxsim.loader.scenario.targets import ObjectTarget
 from gxsim.model.base.model_options import ADD_MIRROR

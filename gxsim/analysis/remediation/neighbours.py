@@ -2,8 +2,9 @@
 
 from typing import NamedTuple
 
-from gxsim.analysis.fit.displaced_pods import is_pinned_to_nodes, pods_on_nodes
+from gxsim.analysis.fit.displaced_pods import is_pinned_to_nodes
 from gxsim.kube.state import CPU, MEMORY, ClusterState, pod_workload_key
+from gxsim.kube.state.selection import pods_on_nodes
 from gxsim.kube.state.usage import PodUsage
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.spec.model import Model

@@ -8,7 +8,6 @@ from collections.abc import Collection
 from dataclasses import replace
 from math import ceil
 
-from gxsim.analysis.fit.displaced_pods import pods_on_nodes
 from gxsim.analysis.placement.memory_pressure import MemoryOverrun
 from gxsim.analysis.placement.replacement_fit import ReplacementFit
 from gxsim.analysis.remediation.changes import set_field
@@ -23,6 +22,7 @@ from gxsim.kube.scheduler import SchedulerProfile
 from gxsim.kube.scheduler.plugins.taint_toleration import first_untolerated
 from gxsim.kube.state import MEMORY, ClusterState
 from gxsim.kube.state.ownership import pod_workload
+from gxsim.kube.state.selection import pods_on_nodes
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.conditions import BY_TAINT, NODE, BadCondition
 from gxsim.model.k8s.fit_error import Constraint, FitError

@@ -12,7 +12,6 @@ import numpy as np
 
 from gxsim.analysis.buying.copy_market import choose_node_to_copy
 from gxsim.analysis.buying.trial_nodes import add_copies
-from gxsim.analysis.fit.displaced_pods import pods_on_nodes
 from gxsim.analysis.placement.blocker_labels import describe_blockers, resource_label
 from gxsim.analysis.remediation.causes import Confined, Unschedulable
 from gxsim.analysis.remediation.changes import list_changes
@@ -43,6 +42,7 @@ from gxsim.kube.scheduler.plugins.taint_toleration import first_untolerated
 from gxsim.kube.scheduler.volumes import NO_PROVISIONER
 from gxsim.kube.state import PENDING, READY, ClusterState, pod_workload_key, pod_workload_kind
 from gxsim.kube.state.ownership import active_pods_of, pods_by_top_owner
+from gxsim.kube.state.selection import pods_on_nodes
 from gxsim.kube.state.volume_nodes import (
     describe_volume_topology,
     disk_nodes,

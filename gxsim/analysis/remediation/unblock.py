@@ -22,7 +22,7 @@ from gxsim.analysis.buying.buyer import NodeBuyer, OfferMask
 from gxsim.analysis.buying.copy_market import CopyMarket
 from gxsim.analysis.buying.market import Counts
 from gxsim.analysis.buying.trial_nodes import find_accepting_offers
-from gxsim.analysis.fit.displaced_pods import NodeDisruption, pods_on_nodes
+from gxsim.analysis.fit.displaced_pods import NodeDisruption
 from gxsim.analysis.fit.outcomes import PendingPods
 from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.placement.admission_denials import describe_quota_limits
@@ -45,6 +45,7 @@ from gxsim.kube.apiserver.pod_requests import Quantities
 from gxsim.kube.controllers.admission.node_name import selects_node
 from gxsim.kube.scheduler import Decision, SchedulerProfile
 from gxsim.kube.state import ClusterState, pod_workload_key
+from gxsim.kube.state.selection import pods_on_nodes
 from gxsim.kube.state.volume_nodes import disk_nodes, pinning_volumes
 from gxsim.loader.nodes.cloned_nodes import CORDON
 from gxsim.loader.scenario.targets import map_replica_sets

@@ -26,6 +26,7 @@ FORK_S = 0.5  # the CPU time that pays for a forked worker, which copies each pa
 SPAWN_S = 5.0  # the same for a worker that imports gxsim and unpickles the state
 SAMPLE_S = 0.2  # the CPU time from which the calls so far predict the others
 MAX_WORKERS = 8  # by default; each holds a run in memory
+EARLY_NICENESS = 10  # of workers whose results may go unused, so that they do not slow the run that decides that
 MAX_BATCHES = 64  # per worker that is not forked; the function is sent with each
 
 
@@ -128,7 +129,7 @@ def start_runs[Item, Result](
     choice, work = get_workers(), item_work * (len(items) + 1)
     workers = _count_workers(choice, len(items) + 1, _expect_s(choice, work))
     if workers > 1 and can_fork() and not choice.dask:
-        with start_forks(_bind_workers(NO_WORKERS, function), items, workers) as arrivals:
+        with start_forks(_bind_workers(NO_WORKERS, function), items, workers, niceness=EARLY_NICENESS) as arrivals:
             yield _put_in_order(arrivals, function, items)
     else:
         with closing(map_runs(function, items, item_work * len(items))) as results:

@@ -1,4 +1,4 @@
-"""Find the pods that belong to a Service or workload."""
+"""Find the pods that belong to a Service, a workload or a node."""
 
 from bisect import bisect_right
 from collections import defaultdict
@@ -398,3 +398,10 @@ def term_selects(state: ClusterState, term: PodAffinityTerm, source: PodTemplate
     """Return True if the affinity *term* of the template *source* selects pods of *other*, by namespace and labels."""
     labels = state.cluster.namespaces.get(other.namespace, {})
     return term.covers(other.namespace, labels) and term.selects(source.labels, other.labels)
+
+
+def pods_on_nodes(state: ClusterState, nodes: Iterable[int]) -> list[int]:
+    """Return the rows of the active pods on the given node rows."""
+    is_selected = np.zeros(len(state.nodes) + 1, bool)  # Pending pods index the extra, last entry
+    is_selected[list(nodes)] = True
+    return np.flatnonzero(state.pod_active & is_selected.take(state.pod_node)).tolist()

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 import gxsim
-from gxsim.analysis.fit.displaced_pods import NodeDisruption, pods_on_nodes, rescheduling_blocker
+from gxsim.analysis.fit.displaced_pods import NodeDisruption, rescheduling_blocker
 from gxsim.analysis.fit.engines.precheck import ReschedulePrecheck
 from gxsim.analysis.fit.engines.reschedule import simulate_rescheduling
 from gxsim.analysis.runs.failures import BEGIN_S
@@ -17,6 +17,7 @@ from gxsim.commands.failures.availability.capacity_conflicts import CapacityConf
 from gxsim.commands.failures.availability.rates import resolve_rates
 from gxsim.commands.failures.availability.structure import build_fault_tree
 from gxsim.kube.state import ClusterState, pod_workload_key
+from gxsim.kube.state.selection import pods_on_nodes
 from gxsim.model.k8s.fit_error import Constraint
 from gxsim.model.spec.fault import Fault, FaultSelector
 from gxsim.simulation.reasons import ReasonCode

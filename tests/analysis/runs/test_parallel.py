@@ -113,6 +113,15 @@ def test_started_runs_go_to_a_worker_even_alone_and_otherwise_wait_until_they_ar
         assert (list(pids) == [os.getpid()]) is (jobs == 1)
 
 
+@needs_fork
+def test_only_early_workers_yield_to_the_run_of_this_process(monkeypatch):
+    monkeypatch.setattr(parallel, "can_fork", lambda: True)
+    with use_workers(2):
+        with start_runs(os.nice, [0], 1) as niceness:
+            assert list(niceness) == [min(19, os.nice(0) + parallel.EARLY_NICENESS)]
+        assert list(map_runs(os.nice, [0, 0], 1)) == [os.nice(0)] * 2
+
+
 def test_busy_workers_count_against_the_limit(started, monkeypatch):
     monkeypatch.setattr(parallel, "count_busy_forks", lambda: 1)
     with use_workers(3):

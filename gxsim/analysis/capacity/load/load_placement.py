@@ -17,7 +17,7 @@ from numpy.typing import NDArray
 
 from gxsim.analysis.edits.load import LoadScope
 from gxsim.analysis.fit.checker import FitChecker
-from gxsim.analysis.fit.displaced_pods import is_pinned_to_nodes, is_reschedulable, pods_on_nodes
+from gxsim.analysis.fit.displaced_pods import is_pinned_to_nodes, is_reschedulable
 from gxsim.analysis.fit.outcomes import Rescheduling, state_for_autoscalers
 from gxsim.analysis.runs.parallel import Nodes
 from gxsim.analysis.utilisation.meter import TODAY, LoadMeter
@@ -29,6 +29,7 @@ from gxsim.kube.node_pools.scale_up import PlannedNode, can_trigger_scale_up, pl
 from gxsim.kube.scheduler import SchedulerProfile, trial_state
 from gxsim.kube.state import CPU, PENDING, READY, ClusterState, pod_top_owners
 from gxsim.kube.state.node_pools import NO_NODE, Launch, PoolActivity
+from gxsim.kube.state.selection import pods_on_nodes
 from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.node_pool import PoolRefusal, RefusalCause
 from gxsim.model.spec.model import Model

@@ -10,7 +10,7 @@ from numpy.typing import NDArray
 
 from gxsim.analysis.buying.offers import Offers
 from gxsim.analysis.fit.checker import find_shortage, reschedule_stranded_pods
-from gxsim.analysis.fit.displaced_pods import belongs_to_node, can_be_emptied, is_replica_host, pods_on_nodes
+from gxsim.analysis.fit.displaced_pods import belongs_to_node, can_be_emptied, is_replica_host
 from gxsim.analysis.fit.outcomes import PendingPods
 from gxsim.analysis.fit.placer import recreate
 from gxsim.analysis.fit.sampling import FailureTolerance
@@ -23,6 +23,7 @@ from gxsim.kube.scheduler import Framework, SchedulerProfile, place, trial_state
 from gxsim.kube.scheduler.plugins.node_resources_fit import NodeResourcesFit
 from gxsim.kube.scheduler.registry import enabled_filters
 from gxsim.kube.state import CPU, MEMORY, ClusterState, pod_workload_key
+from gxsim.kube.state.selection import pods_on_nodes
 from gxsim.model.k8s.fit_error import Violation
 from gxsim.model.spec.model import Model
 from gxsim.simulation.raft.control_plane_roles import find_protected_nodes

@@ -25,7 +25,7 @@ from gxsim.analysis.drain.node_removal import describe_data_loss, describe_obsta
 from gxsim.analysis.edits.edits import join_edits, parse_edits
 from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.fit.checker import FitChecker, find_shortage
-from gxsim.analysis.fit.displaced_pods import NodeDisruption, belongs_to_node, can_be_emptied, pods_on_nodes
+from gxsim.analysis.fit.displaced_pods import NodeDisruption, belongs_to_node, can_be_emptied
 from gxsim.analysis.fit.orders import OrderTrial
 from gxsim.analysis.fit.outcomes import PendingPods, nodes_out_of_memory
 from gxsim.analysis.fit.packing.groups import Floats, PackingProblem
@@ -41,6 +41,7 @@ from gxsim.kube.controllers.admission.admission import Admission, AdmissionError
 from gxsim.kube.controllers.admission.observed_admission import apply_webhook_mutations, find_observed_denial
 from gxsim.kube.scheduler import Framework, trial_state
 from gxsim.kube.state import CPU, MEMORY, ClusterState, pod_workload_key
+from gxsim.kube.state.selection import pods_on_nodes
 from gxsim.kube.state.usage import find_worst_overuse
 from gxsim.loader.case import Case
 from gxsim.model.k8s.denial import Denial

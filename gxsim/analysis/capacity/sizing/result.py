@@ -33,7 +33,7 @@ from gxsim.analysis.capacity.spare_replicas import RedundancySaving
 from gxsim.analysis.edits.demand_growth import AddedDemand
 from gxsim.analysis.edits.replica_growth import ReplicaCap
 from gxsim.analysis.fit.checker import reschedule_stranded_pods
-from gxsim.analysis.fit.displaced_pods import belongs_to_node, is_pinned_to_nodes, pods_on_nodes
+from gxsim.analysis.fit.displaced_pods import belongs_to_node, is_pinned_to_nodes
 from gxsim.analysis.fit.outcomes import PendingPods
 from gxsim.analysis.fit.sampling import FailureTolerance, enumerate_failures
 from gxsim.analysis.inputs.input_summary import InputSummary
@@ -47,6 +47,7 @@ from gxsim.analysis.placement.reserves import ReserveCheck, ReserveLevel
 from gxsim.analysis.utilisation.extrapolation import CapacityRange
 from gxsim.errors import ScenarioError
 from gxsim.kube.state import ClusterState, pod_workload_key
+from gxsim.kube.state.selection import pods_on_nodes
 from gxsim.kube.state.usage import Overuse, UsageCoverage
 from gxsim.loader.case import Case
 from gxsim.loader.nodes.machine_types import machine_type_of

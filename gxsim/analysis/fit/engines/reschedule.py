@@ -7,7 +7,6 @@ from gxsim.analysis.fit.displaced_pods import (
     NodeDisruption,
     list_eviction_waves,
     list_reschedulable_pods,
-    pods_on_nodes,
     repels_beyond_node,
 )
 from gxsim.analysis.fit.outcomes import Rescheduling
@@ -16,6 +15,7 @@ from gxsim.kube.controllers.node.node_lifecycle import UNREACHABLE
 from gxsim.kube.scheduler import DEFAULT_PROFILE, SchedulerProfile, trial_state
 from gxsim.kube.scheduler.nodes import NodeTable
 from gxsim.kube.state import ClusterState
+from gxsim.kube.state.selection import pods_on_nodes
 from gxsim.util.rng import Streams
 
 

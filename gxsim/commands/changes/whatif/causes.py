@@ -12,7 +12,6 @@ from gxsim.analysis.advice.adviser import Adviser
 from gxsim.analysis.comparison.placement_diff import Difference
 from gxsim.analysis.drain.blockers import Obstacle
 from gxsim.analysis.drain.impacts import find_obstacle_impact
-from gxsim.analysis.fit.displaced_pods import pods_on_nodes
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.find_impacts import find_impacts
 from gxsim.analysis.outage.impact import Impact, is_route, object_ref
@@ -39,6 +38,7 @@ from gxsim.commands.changes.review.finding_stakes import DRAIN_RULE, find_subjec
 from gxsim.commands.changes.review.findings import ERROR, NO_ENDPOINT, NOT_READY, Finding
 from gxsim.commands.changes.whatif.result import WhatIf
 from gxsim.kube.state import pod_workload_key
+from gxsim.kube.state.selection import pods_on_nodes
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.node import Node, zone_of

@@ -11,7 +11,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.analysis.fit.checker import FitChecker
-from gxsim.analysis.fit.displaced_pods import NodeDisruption, is_reschedulable, pods_on_nodes
+from gxsim.analysis.fit.displaced_pods import NodeDisruption, is_reschedulable
 from gxsim.analysis.fit.outcomes import Rescheduling, pending_despite_pools
 from gxsim.analysis.runs.control_plane_failures import ControlPlaneFailures
 from gxsim.analysis.runs.parallel import Nodes, map_failures
@@ -20,6 +20,7 @@ from gxsim.commands.failures.availability.failover_nodes import FailoverNodes
 from gxsim.commands.failures.availability.fault_tree.system import RepairablePart
 from gxsim.kube.kubelet.memory import MemoryUse
 from gxsim.kube.state import MEMORY, PENDING, ClusterState
+from gxsim.kube.state.selection import pods_on_nodes
 from gxsim.kube.state.usage import max_pod_memory
 from gxsim.model.k8s.pod import PodTemplate
 

@@ -18,13 +18,14 @@ from gxsim.analysis.capacity.changes import change_input
 from gxsim.analysis.edits.edits import CHANGE_ORDER, parse_edits
 from gxsim.analysis.edits.revisions import apply_changes
 from gxsim.analysis.edits.stand_ins import build_stand_in
-from gxsim.analysis.fit.displaced_pods import belongs_to_node, is_pinned_to_nodes, pods_on_nodes
+from gxsim.analysis.fit.displaced_pods import belongs_to_node, is_pinned_to_nodes
 from gxsim.commands.capacity.forecast.plan.cluster import PlannedCluster
 from gxsim.commands.capacity.forecast.plan.steps import Cause, CauseKind, PlanStep, StepKind
 from gxsim.commands.capacity.forecast.timeline import DatedChange, DemandTimeline, EventKind
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.controllers.admission.pod_control import NewPod
 from gxsim.kube.state import NO_OWNER, PENDING, ClusterState, Owner, pod_workload_key
+from gxsim.kube.state.selection import pods_on_nodes
 from gxsim.loader.case import Case
 from gxsim.loader.control_plane.nodes import has_control_plane_label
 from gxsim.loader.node_pools.membership import name_pools

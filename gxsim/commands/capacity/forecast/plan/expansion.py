@@ -14,7 +14,7 @@ from gxsim.analysis.buying.trial_nodes import add_offered_nodes, find_accepting_
 from gxsim.analysis.capacity.pool_response import let_pools_respond
 from gxsim.analysis.capacity.spare_replicas import SpareReplicas
 from gxsim.analysis.fit.checker import FitChecker, find_shortage_after
-from gxsim.analysis.fit.displaced_pods import belongs_to_node, pods_on_nodes
+from gxsim.analysis.fit.displaced_pods import belongs_to_node
 from gxsim.analysis.fit.orders import OrderTrial
 from gxsim.analysis.fit.outcomes import PendingPods
 from gxsim.analysis.fit.placer import PodPlacer
@@ -25,6 +25,7 @@ from gxsim.commands.capacity.forecast.plan.cluster import PlannedCluster
 from gxsim.commands.capacity.forecast.plan.limits import PoolSizes, measure_pools
 from gxsim.kube.scheduler import trial_state
 from gxsim.kube.state import CPU, MEMORY, ClusterState, pod_workload_key
+from gxsim.kube.state.selection import pods_on_nodes
 
 ORDERS_WORK = 400  # for one mix; it pays all orders of a few tight failures
 

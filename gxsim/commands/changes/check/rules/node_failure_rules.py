@@ -5,7 +5,7 @@ from collections.abc import Hashable, Iterable, Iterator, Sequence
 from dataclasses import replace
 
 from gxsim.analysis.fit.checker import FitChecker
-from gxsim.analysis.fit.displaced_pods import belongs_to_node, pods_on_nodes
+from gxsim.analysis.fit.displaced_pods import belongs_to_node
 from gxsim.analysis.fit.outcomes import list_unplaced_pods, pending_despite_pools
 from gxsim.analysis.fit.sampling import choose_node_sets
 from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
@@ -35,6 +35,7 @@ from gxsim.kube.scheduler import Framework, SchedulerProfile
 from gxsim.kube.scheduler.plugins.pod_topology_spread import PodTopologySpread
 from gxsim.kube.scheduler.registry import enabled_filters
 from gxsim.kube.state import READY, ClusterState
+from gxsim.kube.state.selection import pods_on_nodes
 from gxsim.loader.source_locations import ObjectField
 from gxsim.model.k8s.fit_error import CAPACITY_CONSTRAINTS, Constraint, FitError
 from gxsim.model.spec.suite import Disruption

@@ -8,7 +8,7 @@ import numpy as np
 from gxsim.analysis.capacity.copies.free_capacity import CapacityAfterFailures, SearchOptions, count_capacity
 from gxsim.analysis.capacity.copies.requested_increment import median_pod
 from gxsim.analysis.comparison.placement_diff import SurvivalChangeRow, count_worst_pending
-from gxsim.analysis.fit.displaced_pods import belongs_to_node, pods_on_nodes
+from gxsim.analysis.fit.displaced_pods import belongs_to_node
 from gxsim.analysis.fit.sampling import choose_node_sets
 from gxsim.analysis.placement.increments import PodIncrement
 from gxsim.analysis.placement.resource_measures import REQUESTS
@@ -17,6 +17,7 @@ from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.commands.changes.review.base.change import ClusterView, ReviewedChange
 from gxsim.commands.changes.review.findings import CLUSTER, WARNING, Finding, Key
 from gxsim.kube.state import CPU, MEMORY
+from gxsim.kube.state.selection import pods_on_nodes
 from gxsim.loader.nodes.prices import PRICE, Price, checked_price, format_money, monthly_cost
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.base.table import Table

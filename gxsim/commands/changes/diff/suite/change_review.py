@@ -11,7 +11,6 @@ from functools import cache, cached_property
 from math import inf
 
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.fit.displaced_pods import pods_on_nodes
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.find_impacts import find_impacts
 from gxsim.analysis.outage.impact import Impact, is_route, object_ref
@@ -53,6 +52,7 @@ from gxsim.commands.changes.review.suite.expectation_rules import (
     with_target_fixes,
 )
 from gxsim.commands.failures.survive.damage_search import DamageSearch
+from gxsim.kube.state.selection import pods_on_nodes
 from gxsim.loader.case import Case
 from gxsim.loader.objects.ingresses import ROUTE_KINDS
 from gxsim.model.base.notes import ASSUMED, Note
