@@ -92,8 +92,8 @@ fuzz: $(READY)  ## property tests on new examples, then 100 000 commands on muta
 remedies: $(READY)  ## check the remedies against the Helm charts below CHARTS=FOLDER, and the CRDs in CRDS=FOLDER
 	@ls '$(CHARTS)'/*/Chart.yaml > /dev/null 2>&1 || { echo 'Set CHARTS to a folder of unpacked charts.'; exit 2; }
 	GXSIM_CHARTS='$(abspath $(CHARTS))' GXSIM_CRDS='$(abspath $(CRDS))' PATH="$$PATH:$(abspath .venv/kubernetes/bin)" \
-		$(BIN)/python -m pytest -rs tests/analysis/remediation/test_remedy_charts.py \
-		tests/analysis/migration/test_real_objects.py
+		$(BIN)/python -m pytest -rs tests/analysis/fixes/remediation/test_remedy_charts.py \
+		tests/analysis/fixes/migration/test_real_objects.py
 
 mutate: $(READY)  ## 20 bugs in the lines changed since main; or SINCE=HEAD~3 PATHS=gxsim/kube COUNT=100 SEED=1 TESTS=tests
 	@$(BIN)/python -m tests.mutate $(PATHS) $(if $(SINCE),--since '$(SINCE)') $(if $(COUNT),--count $(COUNT)) \

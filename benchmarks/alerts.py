@@ -21,8 +21,8 @@ import numpy as np
 import yaml
 
 from benchmarks.table import ROOT, STOCK_RULES
-from gxsim.analysis.runs.runner import RunSpec
-from gxsim.analysis.scenario.monitored import simulate_for_monitoring
+from gxsim.analysis.base.runs.runner import RunSpec
+from gxsim.analysis.questions.scenario.monitored import simulate_for_monitoring
 from gxsim.loader.case import load_case
 from gxsim.model.prometheus.labels import format_series
 from gxsim.model.prometheus.prometheus import Prometheus

@@ -11,9 +11,9 @@ from pathlib import Path
 from typing import NamedTuple
 
 from benchmarks.production import write_cluster
+from gxsim.analysis.base.runs.runner import SimulationStart
+from gxsim.analysis.failures.outage.failure_sweep import FailureSweep
 from gxsim.analysis.inputs.case import resolve_case, with_settled_hpas
-from gxsim.analysis.outage.failure_sweep import FailureSweep
-from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.commands.failures.survive.measures import measure_failure
 from gxsim.util.gc_tuning import collector_paused
 

@@ -22,8 +22,8 @@ from benchmarks.realistic import CPUS, MEMORIES, SHAPE, Object, manifests_withou
 from gxsim.analysis.capacity.sizing.repacking import unbind_movable_pods
 from gxsim.analysis.fit.packing.groups import build_packing_problem
 from gxsim.analysis.fit.packing.kinds import MixChecker
+from gxsim.analysis.fit.placement.place import place_case
 from gxsim.analysis.fit.sampling import FailureTolerance
-from gxsim.analysis.placement.place import place_case
 from gxsim.kube.state import ClusterState
 from gxsim.loader.case import Case
 from gxsim.util.gc_tuning import collector_paused

@@ -125,16 +125,16 @@ def load(file: str) -> Metrics:
 
 def load_and_start(file: str) -> Metrics:
     """Time reading *file* and building the initial state."""
+    from gxsim.analysis.base.state.initial_state import build_initial_state
     from gxsim.analysis.inputs.case import resolve_case
-    from gxsim.analysis.state.initial_state import build_initial_state
 
     return {"cpu_s": _cpu_s(lambda: build_initial_state(resolve_case(file), None), 1)}
 
 
 def placing(file: str) -> Metrics:
     """Time only the scheduling and binding of the pods for the manifests in *file*."""
+    from gxsim.analysis.base.state.initial_state import build_initial_state
     from gxsim.analysis.inputs.case import resolve_case
-    from gxsim.analysis.state.initial_state import build_initial_state
     from gxsim.simulation.bootstrap.initial_state import InitialStateBuilder
 
     schedule, times_s = InitialStateBuilder._schedule, []

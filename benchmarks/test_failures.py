@@ -8,8 +8,8 @@ import resource
 from pathlib import Path
 from typing import Any
 
+from gxsim.analysis.base.state.initial_state import build_initial_state
 from gxsim.analysis.inputs.case import load
-from gxsim.analysis.state.initial_state import build_initial_state
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import ClusterState
 from gxsim.loader.objects.objects import assemble_cluster

@@ -4,8 +4,8 @@ import numpy as np
 import pytest
 from pytest_benchmark.fixture import BenchmarkFixture
 
+from gxsim.analysis.base.state.initial_state import build_initial_state
 from gxsim.analysis.inputs.case import load
-from gxsim.analysis.state.initial_state import build_initial_state
 from gxsim.simulation.storage.forecast import forecast_plan, forecast_storage
 from gxsim.simulation.storage.growth_drivers import DataSource
 from gxsim.simulation.storage.plan import StoragePlan, StorageRow

@@ -10,7 +10,7 @@ from pytest_benchmark.fixture import BenchmarkFixture
 
 from benchmarks.clusters import cluster, templates
 from gxsim.analysis.capacity.copies.requested_increment import median_pod
-from gxsim.analysis.placement.increments import PodIncrement
+from gxsim.analysis.fit.placement.increments import PodIncrement
 from gxsim.commands.capacity.headroom.headroom import compute_headroom
 from gxsim.kube.scheduler import place
 from gxsim.kube.state import ClusterState, Owner

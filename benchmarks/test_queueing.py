@@ -71,7 +71,7 @@ def test_rate_limit(benchmark: BenchmarkFixture, burst: int) -> None:
 
 DAY = """
 from gxsim.util.rng import Streams
-from gxsim.analysis.scenario.simulate import simulate
+from gxsim.analysis.questions.scenario.simulate import simulate
 from gxsim.traffic.run import run_traffic
 result = simulate("gx/node-loss")
 traffic = run_traffic(result.case.model, result.timeline, Streams(1))

@@ -6,7 +6,7 @@ from pathlib import Path
 import yaml
 
 import gxsim
-from gxsim.analysis.scenario.result import Result
+from gxsim.analysis.questions.scenario.result import Result
 from gxsim.commands.report.render import render
 from gxsim.loader.scenario.kinds import bundled_folder, incident_names
 

@@ -4,7 +4,7 @@ A name that is added here is promised from the next release on. Add only a comma
 prints, and what a guide, a notebook or an example uses.
 """
 
-from gxsim.analysis.placement.inventory import CLUSTER_TABLES
+from gxsim.analysis.fit.placement.inventory import CLUSTER_TABLES
 
 # By the first command in their ``given_by``.
 TABLES = {

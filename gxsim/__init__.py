@@ -21,22 +21,22 @@ from gxsim.version import VERSION
 
 if TYPE_CHECKING:
     from gxsim.analysis.base.result import CommandResult
+    from gxsim.analysis.base.runs.parallel import use_workers
     from gxsim.analysis.base.verdict import Verdict
     from gxsim.analysis.capacity.sizing.result import Sizing
-    from gxsim.analysis.drain.drain import drain
-    from gxsim.analysis.drain.drain_plan import DrainPlan
-    from gxsim.analysis.drain.upgrade import upgrade
-    from gxsim.analysis.drain.upgrade_plan import UpgradePlan
+    from gxsim.analysis.failures.outage.effects import Effect
+    from gxsim.analysis.failures.outage.impact import Impact
+    from gxsim.analysis.fit.placement.allocation import allocation
+    from gxsim.analysis.fit.placement.place import Placed, place
+    from gxsim.analysis.fit.placement.totals import CapacityTotals
     from gxsim.analysis.inputs.case import load
-    from gxsim.analysis.outage.effects import Effect
-    from gxsim.analysis.outage.impact import Impact
-    from gxsim.analysis.placement.allocation import allocation
-    from gxsim.analysis.placement.place import Placed, place
-    from gxsim.analysis.placement.totals import CapacityTotals
-    from gxsim.analysis.runs.parallel import use_workers
-    from gxsim.analysis.scenario.replay import Replay
-    from gxsim.analysis.scenario.result import Result
-    from gxsim.analysis.scenario.simulate import simulate
+    from gxsim.analysis.questions.drain.drain import drain
+    from gxsim.analysis.questions.drain.drain_plan import DrainPlan
+    from gxsim.analysis.questions.drain.upgrade import upgrade
+    from gxsim.analysis.questions.drain.upgrade_plan import UpgradePlan
+    from gxsim.analysis.questions.scenario.replay import Replay
+    from gxsim.analysis.questions.scenario.result import Result
+    from gxsim.analysis.questions.scenario.simulate import simulate
     from gxsim.commands.capacity.explain.explain import Explained, explain
     from gxsim.commands.capacity.explain.explain_failure import ExplainedFailure
     from gxsim.commands.capacity.forecast.forecast import forecast
@@ -192,22 +192,22 @@ _MODULES = {
     "BenchResult": "commands.studies.bench.bench",
     "BundledScenarios": "commands.inputs.scenarios.bundled",
     "CanIResult": "commands.traffic.can_i.can_i",
-    "CapacityTotals": "analysis.placement.totals",
+    "CapacityTotals": "analysis.fit.placement.totals",
     "Case": "loader.case",
     "CheckResult": "commands.changes.check.check",
     "Cluster": "notebook.cluster",
     "CommandResult": "analysis.base.result",
     "Comparison": "commands.studies.validate.backtest.compare",
     "DiffResult": "commands.changes.diff.result",
-    "DrainPlan": "analysis.drain.drain_plan",
-    "Effect": "analysis.outage.effects",
+    "DrainPlan": "analysis.questions.drain.drain_plan",
+    "Effect": "analysis.failures.outage.effects",
     "Explained": "commands.capacity.explain.explain",
     "ExplainedFailure": "commands.capacity.explain.explain_failure",
     "Export": "commands.failures.run.report.page.openmetrics",
     "GraphAnswer": "commands.traffic.graph.graph",
     "Headroom": "commands.capacity.headroom.result",
     "ImmediateImpact": "commands.failures.lose.immediate_impact",
-    "Impact": "analysis.outage.impact",
+    "Impact": "analysis.failures.outage.impact",
     "Improvements": "commands.changes.advise.advise",
     "InvariantError": "errors",
     "LedgerAnswer": "commands.traffic.ledger.ledger",
@@ -216,14 +216,14 @@ _MODULES = {
     "Optimised": "commands.capacity.optimise.optimise",
     "Paired": "commands.studies.sweep.paired",
     "PathsAnswer": "commands.traffic.paths.simulate",
-    "Placed": "analysis.placement.place",
+    "Placed": "analysis.fit.placement.place",
     "PodInfo": "model.k8s.scheduler_policy",
     "Policy": "model.k8s.scheduler_policy",
     "QuorumAnswer": "commands.failures.quorum.result",
     "ReachResult": "commands.traffic.reach.reach",
-    "Replay": "analysis.scenario.replay",
+    "Replay": "analysis.questions.scenario.replay",
     "Reply": "notebook.reply",
-    "Result": "analysis.scenario.result",
+    "Result": "analysis.questions.scenario.result",
     "RuleTests": "commands.failures.alerts.rule_tests",
     "ScenarioError": "errors",
     "Sizing": "analysis.capacity.sizing.result",
@@ -232,12 +232,12 @@ _MODULES = {
     "Survival": "commands.failures.survive.result",
     "Sweep": "commands.studies.sweep.results",
     "Table": "model.base.table",
-    "UpgradePlan": "analysis.drain.upgrade_plan",
+    "UpgradePlan": "analysis.questions.drain.upgrade_plan",
     "Verdict": "analysis.base.verdict",
     "WhatIf": "commands.changes.whatif.result",
     "advise": "commands.changes.advise.advise",
     "alerts": "commands.failures.alerts.alerts",
-    "allocation": "analysis.placement.allocation",
+    "allocation": "analysis.fit.placement.allocation",
     "audit": "commands.studies.audit.audit",
     "availability": "commands.failures.availability.availability",
     "bench": "commands.studies.bench.bench",
@@ -246,7 +246,7 @@ _MODULES = {
     "cluster": "notebook.cluster",
     "compare": "commands.studies.validate.backtest.compare",
     "diff": "commands.changes.diff.diff",
-    "drain": "analysis.drain.drain",
+    "drain": "analysis.questions.drain.drain",
     "explain": "commands.capacity.explain.explain",
     "figure": "commands.failures.run.report.page.plots",
     "forecast": "commands.capacity.forecast.forecast",
@@ -259,18 +259,18 @@ _MODULES = {
     "optimise": "commands.capacity.optimise.optimise",
     "paired": "commands.studies.sweep.paired",
     "paths": "commands.traffic.paths.paths",
-    "place": "analysis.placement.place",
+    "place": "analysis.fit.placement.place",
     "quorum": "commands.failures.quorum.quorum",
     "reach": "commands.traffic.reach.reach",
     "rule_tests": "commands.failures.alerts.rule_tests",
     "run": "commands.failures.run.run",
     "scenarios": "commands.inputs.scenarios.bundled",
-    "simulate": "analysis.scenario.simulate",
+    "simulate": "analysis.questions.scenario.simulate",
     "size": "commands.capacity.size.size",
     "survive": "commands.failures.survive.survive",
     "sweep": "commands.studies.sweep.sweep",
-    "upgrade": "analysis.drain.upgrade",
-    "use_workers": "analysis.runs.parallel",
+    "upgrade": "analysis.questions.drain.upgrade",
+    "use_workers": "analysis.base.runs.parallel",
     "validate": "commands.studies.validate.conformance",
     "whatif": "commands.changes.whatif.whatif",
     "write": "commands.report.write",

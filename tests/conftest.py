@@ -93,7 +93,7 @@ def frozen_heap() -> None:
 def shared_channel_capacity() -> Iterator[None]:
     """Measure the capacity of each Fabric channel once. It ignores faults, and takes most of a short ledger run."""
     # These load numpy, which must see OPENBLAS_NUM_THREADS.
-    from gxsim.analysis.scenario import channels
+    from gxsim.analysis.questions.scenario import channels
     from tests.support.loading import cache_by_channel
 
     with pytest.MonkeyPatch.context() as patch:
@@ -108,9 +108,9 @@ def short_losses(monkeypatch: pytest.MonkeyPatch) -> None:
     # The defining module comes last, so that no other imports the patched value and keeps it.
     for module in (
         "commands.changes.advise.outage_fixes",
-        "analysis.advice.advice_tables",
-        "analysis.outage.outage_reasons",
-        "analysis.outage.simulated_failure",
+        "analysis.fixes.advice.advice_tables",
+        "analysis.failures.outage.outage_reasons",
+        "analysis.failures.outage.simulated_failure",
     ):
         monkeypatch.setattr(f"gxsim.{module}.PERMANENT_FAILURE_HORIZON_S", 600.0)
 
@@ -150,7 +150,7 @@ def serve(kubectl: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iter
 @pytest.fixture
 def few_scheduling_orders(monkeypatch: pytest.MonkeyPatch) -> None:
     """Compare two scheduling orders where pods compete for capacity. For tests that are not about races."""
-    monkeypatch.setattr("gxsim.analysis.runs.order_search.MAX_RUNS", 2)
+    monkeypatch.setattr("gxsim.analysis.base.runs.order_search.MAX_RUNS", 2)
 
 
 @pytest.fixture

@@ -1,8 +1,14 @@
 """Mechanisms that several commands share. They return tables and dataclasses, never text for the screen.
 
-``inputs`` loads a Case, ``state`` builds the cluster at time zero, and ``runs`` simulates failures from it. ``outage``
-finds the harm in a run, ``targets`` judges it, and ``remediation`` proposes fixes. ``edits`` applies a change, and
-``advice`` tries the fixes with it. ``latency`` judges objectives on requests. ``fit`` decides whether pods fit,
-``capacity`` how much more does, and ``buying`` which nodes to add. ``migration`` builds the files that replace a store.
-``base`` turns harm and ``gaps`` into a verdict. Start with ``outage.failure_sweep``.
+Each room answers one question, and imports only the rooms before it:
+
+- ``base``: what is a result, and how is a cluster started and run?
+- ``inputs``: what did the user give, and what does it lack?
+- ``fit``: do these pods fit?
+- ``failures``: what does a failure do, and how bad is that?
+- ``fixes``: which change helps, and in which files?
+- ``questions``: the whole of ``run`` and ``drain``, which other commands ask too.
+- ``capacity``: how much more fits, and what should be bought or removed?
+
+Start with ``failures.outage.failure_sweep``.
 """

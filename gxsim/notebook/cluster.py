@@ -11,12 +11,12 @@ from typing import TYPE_CHECKING, Any, Unpack
 
 lazy import pandas
 
-from gxsim.analysis.edits.edits import CHANGE_ORDER, Changes, list_changes
-from gxsim.analysis.edits.function_edits import call_on_objects
+from gxsim.analysis.fit.placement.devices import DEVICES, build_device_table
+from gxsim.analysis.fit.placement.inventory import CLUSTER_TABLES
+from gxsim.analysis.fixes.edits.edits import CHANGE_ORDER, Changes, list_changes
+from gxsim.analysis.fixes.edits.function_edits import call_on_objects
 from gxsim.analysis.inputs.case import Scheduler
 from gxsim.analysis.inputs.load_options import LoadOptions
-from gxsim.analysis.placement.devices import DEVICES, build_device_table
-from gxsim.analysis.placement.inventory import CLUSTER_TABLES
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.files.fields import as_list
@@ -44,7 +44,7 @@ if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
     from gxsim.analysis.base.result import Size
-    from gxsim.analysis.targets.suite import SuiteInput
+    from gxsim.analysis.failures.targets.suite import SuiteInput
     from gxsim.commands.changes.diff.result import DiffResult
     from gxsim.notebook.explorer import Explorer
 

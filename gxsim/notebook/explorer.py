@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
 import ipywidgets
 
-from gxsim.analysis.placement.inventory import list_workload_pods
-from gxsim.analysis.placement.place import Placed
+from gxsim.analysis.fit.placement.inventory import list_workload_pods
+from gxsim.analysis.fit.placement.place import Placed
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.files.fields import suggest_name
 from gxsim.loader.node_pools.membership import name_pools

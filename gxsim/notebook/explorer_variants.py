@@ -9,9 +9,9 @@ from weakref import WeakValueDictionary
 
 from gxsim.analysis.base.arguments import name_nodes
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.outage.races import in_one_order
-from gxsim.analysis.placement.place import Placed
-from gxsim.analysis.utilisation.meter import has_load, has_requests
+from gxsim.analysis.failures.outage.races import in_one_order
+from gxsim.analysis.fit.placement.place import Placed
+from gxsim.analysis.fit.utilisation.meter import has_load, has_requests
 from gxsim.commands.capacity.headroom.fullness import FullnessMeter
 from gxsim.errors import ScenarioError
 from gxsim.loader.node_pools.node_sets import find_nodes

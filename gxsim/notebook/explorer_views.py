@@ -8,8 +8,8 @@ from functools import partial
 from typing import Any, NamedTuple
 
 from gxsim.analysis.base.verdict import Verdict, derive_verdict, qualify_verdict
-from gxsim.analysis.placement.place import Placed
-from gxsim.analysis.placement.unschedulable import explain_denial
+from gxsim.analysis.fit.placement.place import Placed
+from gxsim.analysis.fit.placement.unschedulable import explain_denial
 from gxsim.commands.capacity.headroom.fullness import Fullness
 from gxsim.commands.capacity.headroom.report.fullness import describe_fullest, describe_fullest_pool, fullness_html
 from gxsim.commands.failures.lose.result import LossAnswer

@@ -9,7 +9,7 @@ lazy from matplotlib.figure import Figure
 
 from gxsim.analysis.base.result import CommandResult as Result
 from gxsim.analysis.base.result import Size
-from gxsim.analysis.placement.place import Placed
+from gxsim.analysis.fit.placement.place import Placed
 from gxsim.commands.failures.lose.report.loss_contents import contents_after
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.files.fields import suggest_name

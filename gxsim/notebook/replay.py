@@ -5,7 +5,7 @@ from __future__ import annotations  # so that users can read signatures without 
 from msgspec import structs
 lazy import pandas
 
-from gxsim.analysis.scenario.replay import Replay, replay
+from gxsim.analysis.questions.scenario.replay import Replay, replay
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
 from gxsim.notebook.reply import Reply

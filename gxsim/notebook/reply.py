@@ -22,10 +22,10 @@ from gxsim.notebook.python_advice import VARIABLE, advising_in_python
 from gxsim.notebook.table_attributes import TableAttributes
 from gxsim.util.gc_tuning import collector_paused
 lazy from gxsim import Cluster
-lazy from gxsim.analysis.after.final_state import FinalState, HasFinalState
 lazy from gxsim.analysis.base.verdict import Verdict
-lazy from gxsim.analysis.placement.place import Placed
-lazy from gxsim.analysis.placement.totals import CapacityTotals
+lazy from gxsim.analysis.failures.after.final_state import FinalState, HasFinalState
+lazy from gxsim.analysis.fit.placement.place import Placed
+lazy from gxsim.analysis.fit.placement.totals import CapacityTotals
 lazy from gxsim.commands.capacity.forecast.plan.steps import CapacityPlan
 lazy from gxsim.notebook.pictures import draw_figure
 lazy from gxsim.report.common.answer import Answer

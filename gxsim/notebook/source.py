@@ -7,12 +7,12 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from gxsim.analysis.after.final_state import FinalState
 from gxsim.analysis.base.change import Change
-from gxsim.analysis.edits.edits import CHANGE_ORDER, list_changes
-from gxsim.analysis.edits.function_edits import EditedObjects
-from gxsim.analysis.edits.plans import list_model_fields, sets_model
-from gxsim.analysis.edits.revisions import Revision
+from gxsim.analysis.failures.after.final_state import FinalState
+from gxsim.analysis.fixes.edits.edits import CHANGE_ORDER, list_changes
+from gxsim.analysis.fixes.edits.function_edits import EditedObjects
+from gxsim.analysis.fixes.edits.plans import list_model_fields, sets_model
+from gxsim.analysis.fixes.edits.revisions import Revision
 from gxsim.analysis.inputs.case import resolve_case
 from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.errors import ScenarioError

@@ -2,8 +2,8 @@
 
 from collections.abc import Callable, Sequence
 
-from gxsim.analysis.placement.cost import summarise_cost
-from gxsim.analysis.placement.place import NodeRequestsRow, Placed
+from gxsim.analysis.fit.placement.cost import summarise_cost
+from gxsim.analysis.fit.placement.place import NodeRequestsRow, Placed
 from gxsim.kube.state import PODS
 from gxsim.loader.nodes.prices import format_money
 from gxsim.report.capacity.devices import count_gpus_by_node, sum_devices

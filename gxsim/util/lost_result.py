@@ -1,4 +1,4 @@
-"""The result types that all workers return to ``analysis.runs.parallel``."""
+"""The result types that all workers return to ``analysis.base.runs.parallel``."""
 
 from enum import Enum
 

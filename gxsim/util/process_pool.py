@@ -1,4 +1,4 @@
-"""The pool of worker processes. Callers use ``analysis.runs.parallel.map_runs``."""
+"""The pool of worker processes. Callers use ``analysis.base.runs.parallel.map_runs``."""
 
 import functools
 import gc

@@ -3,8 +3,8 @@
 import pytest
 
 import gxsim
-from gxsim.analysis.outage.impact_classes import ImpactClassifier
-from gxsim.analysis.remediation.remedy import Remedy
+from gxsim.analysis.failures.outage.impact_classes import ImpactClassifier
+from gxsim.analysis.fixes.remediation.remedy import Remedy
 from gxsim.errors import ScenarioError
 from tests.support import builders as b
 from tests.support.cases.operator_clusters import load, operator

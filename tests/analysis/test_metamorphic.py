@@ -17,10 +17,10 @@ import pytest
 from typer.testing import CliRunner
 
 import gxsim
+from gxsim.analysis.base.runs.work_budget import WorkBudget
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.outage.effects import Effect
-from gxsim.analysis.outage.find_impacts import is_race
-from gxsim.analysis.runs.work_budget import WorkBudget
+from gxsim.analysis.failures.outage.effects import Effect
+from gxsim.analysis.failures.outage.find_impacts import is_race
 from gxsim.cli import app
 from tests.support import builders as b
 from tests.support.random_snapshots import APPS, RandomSnapshot, measured, padding

@@ -6,12 +6,12 @@ import pytest
 
 import gxsim
 from gxsim.analysis.base.fix_table import Label, list_fixes
-from gxsim.analysis.edits.revisions import apply_changes
-from gxsim.analysis.outage.failure_sweep import FailureSweep
-from gxsim.analysis.remediation.fixes import ObjectionCode
-from gxsim.analysis.remediation.safety import check_edit, check_scale_up
-from gxsim.analysis.runs.failures import fail_nodes
-from gxsim.analysis.runs.runner import SimulationStart
+from gxsim.analysis.base.runs.failures import fail_nodes
+from gxsim.analysis.base.runs.runner import SimulationStart
+from gxsim.analysis.failures.outage.failure_sweep import FailureSweep
+from gxsim.analysis.fixes.edits.revisions import apply_changes
+from gxsim.analysis.fixes.remediation.fixes import ObjectionCode
+from gxsim.analysis.fixes.remediation.safety import check_edit, check_scale_up
 from tests.support import builders as b
 from tests.support.answers import risks
 from tests.support.cases import operator_clusters as ops

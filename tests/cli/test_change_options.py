@@ -5,7 +5,7 @@ import json
 import pytest
 from typer.testing import CliRunner
 
-from gxsim.analysis.edits.field_values import parse_value
+from gxsim.analysis.fixes.edits.field_values import parse_value
 from gxsim.cli import app
 from gxsim.loader.files.documents import Document
 from gxsim.loader.scenario.field_paths import parse_field_path

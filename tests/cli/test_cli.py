@@ -551,13 +551,13 @@ def test_sigterm_ends_a_command_as_an_interrupt_does() -> None:
 @pytest.mark.skipif(sys.platform == "win32", reason="Windows has no SIGTERM")
 @pytest.mark.parametrize(
     "place",
-    ["typer.main.get_command", "gxsim.cli.Help.parse_args", "gxsim.analysis.scenario.simulate.simulate"],
+    ["typer.main.get_command", "gxsim.cli.Help.parse_args", "gxsim.analysis.questions.scenario.simulate.simulate"],
     ids=["before the options", "in the options", "in the command"],
 )
 def test_sigterm_has_its_own_exit_code_wherever_it_comes(tmp_path: Path, place: str) -> None:
     """Also within an exec(), as which Python runs the definition of a dataclass: it matters to ``python -m``."""
     program = f"""
-import os, signal, unittest.mock, typer.main, gxsim.cli, gxsim.analysis.scenario.simulate
+import os, signal, unittest.mock, typer.main, gxsim.cli, gxsim.analysis.questions.scenario.simulate
 def stop(*_, **__):
     exec("os.kill(os.getpid(), signal.SIGTERM)")
 with unittest.mock.patch({place!r}, stop):

@@ -22,9 +22,9 @@ except SystemExit as end:
 HEAVY_PACKAGES = {"jinja2", "joblib", "matplotlib", "networkx", "numba", "pandas", "rich", "scipy", "yaml"}
 # Packages and modules of gxsim for features that the failure of a node in a plain snapshot does not involve.
 UNUSED_BY_LOSE = (
-    "analysis.connectivity",
-    "analysis.rbac",
-    "analysis.scenario",
+    "analysis.inputs.connectivity",
+    "analysis.inputs.rbac",
+    "analysis.questions.scenario",
     "commands.changes",
     "fabric",
     "kube.apiserver.validate",
@@ -48,11 +48,11 @@ UNUSED_BY_LOSE = (
 )
 # The same for the README's first command, which reads manifests and plans fixes.
 UNUSED_BY_SURVIVE = (
-    "analysis.drain",
-    "analysis.edits.at_source",
-    "analysis.outage.cluster_network",
-    "analysis.rbac",
-    "analysis.scenario",
+    "analysis.questions.drain",
+    "analysis.fixes.edits.at_source",
+    "analysis.failures.outage.cluster_network",
+    "analysis.inputs.rbac",
+    "analysis.questions.scenario",
     "commands.capacity",
     "commands.changes",
     "fabric",
@@ -73,18 +73,18 @@ UNUSED_BY_SURVIVE = (
 )
 # The same for ``size`` on a snapshot that needs another node.
 UNUSED_BY_SIZE = (
-    "analysis.advice.patch_plan",
+    "analysis.fixes.advice.patch_plan",
     "analysis.capacity.requests.right_sizing",
-    "analysis.drain.drain",
-    "analysis.outage.detectors",
-    "analysis.remediation.plan",
+    "analysis.questions.drain.drain",
+    "analysis.failures.outage.detectors",
+    "analysis.fixes.remediation.plan",
     "loader.render.namespaces",
 )
 # The same for ``place``, if every pod fits.
 UNUSED_BY_PLACE = (
-    "analysis.placement.scattered_capacity",
+    "analysis.fit.placement.scattered_capacity",
     "analysis.fit",
-    "analysis.targets.importance",
+    "analysis.failures.targets.importance",
     "simulation.simulator",
 )
 EXAMPLE = Path(__file__).parents[2] / "docs" / "example" / "shop.yaml"
@@ -110,8 +110,8 @@ def test_lose_on_a_plain_snapshot_imports_no_heavy_package_and_no_other_command(
 
 def test_survive_on_plain_manifests_imports_no_optional_subsystem():
     modules = imported_modules("survive", "-f", EXAMPLE)
-    assert "gxsim.analysis.advice.try_fix" in modules
-    assert "gxsim.analysis.advice.patch_plan" not in modules
+    assert "gxsim.analysis.fixes.advice.try_fix" in modules
+    assert "gxsim.analysis.fixes.advice.patch_plan" not in modules
     assert not modules & (HEAVY_PACKAGES - {"yaml"})
     assert not modules & {f"gxsim.{name}" for name in UNUSED_BY_SURVIVE}
 
@@ -120,7 +120,7 @@ def test_size_adds_a_node_without_the_modules_for_drains_and_plans(tmp_path):
     nodes = builders.snapshot(builders.node("node-1", cpu="4"), builders.node("node-2", cpu="5"))
     web = builders.running(builders.deployment("shop/web", 2, cpu="3"), on=["node-1", "node-2"])
     modules = imported_modules("size", "-f", builders.write_list(tmp_path / "cluster.json", [*nodes, *web]))
-    assert "gxsim.analysis.advice.try_fix" in modules
+    assert "gxsim.analysis.fixes.advice.try_fix" in modules
     assert not modules & {f"gxsim.{name}" for name in UNUSED_BY_SIZE}
 
 

@@ -8,8 +8,8 @@ import pytest
 from typer.testing import CliRunner
 
 from gxsim.analysis.inputs.case import load
-from gxsim.analysis.scenario.data_plane import simulate_traffic
-from gxsim.analysis.scenario.simulate import simulate
+from gxsim.analysis.questions.scenario.data_plane import simulate_traffic
+from gxsim.analysis.questions.scenario.simulate import simulate
 from gxsim.cli import app
 from gxsim.simulation.dependencies.health import Health
 from gxsim.util.rng import Streams

@@ -7,9 +7,9 @@ import pytest
 from typer.testing import CliRunner
 
 from gxsim.analysis.inputs.case import load
-from gxsim.analysis.scenario import quorum_tables
-from gxsim.analysis.scenario.result import Result
-from gxsim.analysis.scenario.simulate import simulate
+from gxsim.analysis.questions.scenario import quorum_tables
+from gxsim.analysis.questions.scenario.result import Result
+from gxsim.analysis.questions.scenario.simulate import simulate
 from gxsim.cli import app
 from gxsim.commands.failures.quorum.quorum import quorum
 from gxsim.commands.failures.run.report.details import consensus_grids

@@ -6,7 +6,7 @@ import pytest
 from typer.testing import CliRunner
 
 import gxsim
-from gxsim.analysis.advice import try_fix
+from gxsim.analysis.fixes.advice import try_fix
 from gxsim.cli import app
 from gxsim.cli.common import answers
 from gxsim.report.progress import LOG_INTERVAL_S, Display

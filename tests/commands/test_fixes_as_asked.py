@@ -5,11 +5,11 @@ import math
 import pytest
 
 import gxsim
-from gxsim.analysis.remediation.causes import BlockingPdb
-from gxsim.analysis.remediation.propose import propose_fix
-from gxsim.analysis.remediation.remedy import Remedy
-from gxsim.analysis.remediation.unblock import FIRST_STEP
-from gxsim.analysis.runs.runner import SimulationStart
+from gxsim.analysis.base.runs.runner import SimulationStart
+from gxsim.analysis.fixes.remediation.causes import BlockingPdb
+from gxsim.analysis.fixes.remediation.propose import propose_fix
+from gxsim.analysis.fixes.remediation.remedy import Remedy
+from gxsim.analysis.fixes.remediation.unblock import FIRST_STEP
 from gxsim.commands.report.render import render
 from tests.support import builders as k8s
 from tests.support.answers import fixes, risks
@@ -140,7 +140,7 @@ def test_a_second_blocker_never_hides_a_lack_of_n_minus_1(memory, rules, warns):
 @pytest.mark.parametrize("searches", [0, 1])
 @pytest.mark.parametrize("blocker", ["quota", "strategy"])
 def test_the_fix_for_a_rollout_says_if_it_is_only_a_first_step(monkeypatch, blocker, searches):
-    monkeypatch.setattr("gxsim.analysis.remediation.unblock.MAX_REPLICA_SEARCHES", searches)
+    monkeypatch.setattr("gxsim.analysis.fixes.remediation.unblock.MAX_REPLICA_SEARCHES", searches)
     cluster = [k8s.node("a", cpu="5"), k8s.node("b"), *app(2, cpu="3")]
     quotas = [k8s.resource("ResourceQuota", "shop/cap", spec={"hard": {"pods": "2"}})] if blocker == "quota" else []
     fix = find_fix(gxsim.check([*cluster, *quotas]), blocker)
@@ -149,7 +149,7 @@ def test_the_fix_for_a_rollout_says_if_it_is_only_a_first_step(monkeypatch, bloc
 
 
 def test_single_replicas_do_not_use_up_the_searches_of_a_rollout(monkeypatch):
-    monkeypatch.setattr("gxsim.analysis.remediation.unblock.MAX_REPLICA_SEARCHES", 1)
+    monkeypatch.setattr("gxsim.analysis.fixes.remediation.unblock.MAX_REPLICA_SEARCHES", 1)
     quota = k8s.resource("ResourceQuota", "shop/cap", spec={"hard": {"pods": "1"}})
     result = gxsim.check([*MIXED, *app(1), k8s.pdb("shop/web", minAvailable=1), quota])
     assert find_fix(result, "quota").remedy is Remedy.RAISE_QUOTA
@@ -244,6 +244,6 @@ def test_whatif_unblocks_every_pdb_of_a_removed_node():
 
 
 def test_diff_says_if_a_raised_quota_is_only_a_first_step(monkeypatch):
-    monkeypatch.setattr("gxsim.analysis.remediation.unblock.MAX_REPLICA_SEARCHES", 0)
+    monkeypatch.setattr("gxsim.analysis.fixes.remediation.unblock.MAX_REPLICA_SEARCHES", 0)
     old, new = ([*MIXED, *app(2), k8s.resource("ResourceQuota", "shop/cap", spec={"hard": {"pods": n}})] for n in "92")
     assert FIRST_STEP in find_fix(gxsim.diff(old, new), "quota")

@@ -9,11 +9,11 @@ from typer.testing import CliRunner
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.latency.objectives import ObjectiveMeter
-from gxsim.analysis.latency.steady_state import SteadyState
-from gxsim.analysis.remediation.propose import propose_for_overload
-from gxsim.analysis.remediation.remedy import Remedy
-from gxsim.analysis.targets.suite import resolve_suite
+from gxsim.analysis.failures.targets.suite import resolve_suite
+from gxsim.analysis.fixes.remediation.propose import propose_for_overload
+from gxsim.analysis.fixes.remediation.remedy import Remedy
+from gxsim.analysis.questions.latency.objectives import ObjectiveMeter
+from gxsim.analysis.questions.latency.steady_state import SteadyState
 from gxsim.cli import app
 from gxsim.commands.studies.bench.bench_baseline import read_baseline, write_baseline
 from gxsim.commands.studies.bench.bench_history import make_entry

@@ -8,7 +8,7 @@ import pandas as pd
 import pytest
 
 import gxsim
-from gxsim.analysis.drain.evictions import EVICTIONS, without_slow_pods_missing
+from gxsim.analysis.questions.drain.evictions import EVICTIONS, without_slow_pods_missing
 from gxsim.report.common.document import csv_text, format_json, tables_document
 from gxsim.report.common.ranges import span
 from gxsim.report.text.formatting import time_range

@@ -5,10 +5,10 @@ from collections import Counter
 import pytest
 
 import gxsim
-from gxsim.analysis.buying.offers import build_offers
 from gxsim.analysis.capacity.changes import change_input
-from gxsim.analysis.remediation.fixes import parse_fixes
-from gxsim.analysis.remediation.remedy import Remedy
+from gxsim.analysis.fit.buying.offers import build_offers
+from gxsim.analysis.fixes.remediation.fixes import parse_fixes
+from gxsim.analysis.fixes.remediation.remedy import Remedy
 from gxsim.commands.report.render import render
 from gxsim.model.k8s.node import zone_of
 from gxsim.simulation.reasons import ReasonCode

@@ -6,8 +6,8 @@ import pytest
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.outage.effects import Effect
-from gxsim.analysis.remediation.remedy import Remedy
+from gxsim.analysis.failures.outage.effects import Effect
+from gxsim.analysis.fixes.remediation.remedy import Remedy
 from gxsim.model.k8s.volume_drivers import ZONE
 from tests.support import builders as k8s
 from tests.support import unequal

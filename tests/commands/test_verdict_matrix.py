@@ -14,13 +14,13 @@ import gxsim
 from gxsim.analysis.base.fix_table import MISSING_INPUT, list_fixes
 from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.base.verdict import Verdict
+from gxsim.analysis.failures.outage.effects import Effect
+from gxsim.analysis.failures.outage.impact import Impact
+from gxsim.analysis.failures.targets.assessment import JudgedFailure
 from gxsim.analysis.inputs import input_summary
 from gxsim.analysis.inputs.gap_texts import TEXTS
-from gxsim.analysis.outage.effects import Effect
-from gxsim.analysis.outage.impact import Impact
-from gxsim.analysis.scenario.replay import replay
-from gxsim.analysis.scenario.simulate import LazyRun
-from gxsim.analysis.targets.assessment import JudgedFailure
+from gxsim.analysis.questions.scenario.replay import replay
+from gxsim.analysis.questions.scenario.simulate import LazyRun
 from gxsim.commands.report.render import REPORTERS, render
 from gxsim.model.base.notes import UNKNOWN, Gap, GapReason, Note
 from gxsim.model.base.object_ref import ObjectRef

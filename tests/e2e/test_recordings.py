@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 import gxsim
-from gxsim.analysis.scenario.replay import replay
+from gxsim.analysis.questions.scenario.replay import replay
 from gxsim.kube.controllers.hpa.steady_state import find_steady_states
 from gxsim.kube.demand.workloads import build_demand
 from tests.e2e.load import REPLICAS, USAGE

@@ -6,8 +6,8 @@ import numpy as np
 import pytest
 
 import gxsim
-from gxsim.analysis.scenario.result import Result
-from gxsim.analysis.scenario.simulate import simulate
+from gxsim.analysis.questions.scenario.result import Result
+from gxsim.analysis.questions.scenario.simulate import simulate
 from gxsim.fabric.assembly import build_channel
 from gxsim.fabric.channel import Channel
 from gxsim.simulation.dependencies.delays import node_delays

@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 from numpy.typing import NDArray
 
-from gxsim.analysis.scenario.expectations import MEASURERS
+from gxsim.analysis.questions.scenario.expectations import MEASURERS
 from gxsim.fabric.backlog import IDLE, STALLED
 from gxsim.fabric.channel import Channel, poisson_arrivals
 from gxsim.fabric.leader_terms import LeaderTerms

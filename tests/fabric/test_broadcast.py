@@ -8,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 import gxsim
-from gxsim.analysis.scenario.simulate import simulate
+from gxsim.analysis.questions.scenario.simulate import simulate
 from gxsim.errors import ScenarioError
 from gxsim.fabric.broadcast import PersistentStreams
 from gxsim.fabric.channel import Channel, TransactionSpan, poisson_arrivals

@@ -7,8 +7,8 @@ import numpy as np
 import pytest
 
 import gxsim
-from gxsim.analysis.scenario.result import Result
-from gxsim.analysis.scenario.simulate import simulate
+from gxsim.analysis.questions.scenario.result import Result
+from gxsim.analysis.questions.scenario.simulate import simulate
 from gxsim.fabric.channel import Channel, poisson_arrivals
 from gxsim.fabric.connections import Pick, Server, ServerPool
 from gxsim.fabric.delivery import gossip_pull_s, simulate_deliver_streams

@@ -9,7 +9,7 @@ import pytest
 import yaml
 
 import gxsim
-from gxsim.analysis.scenario import channels
+from gxsim.analysis.questions.scenario import channels
 from gxsim.fabric.channel import Channel
 from tests.support import builders
 

@@ -5,11 +5,11 @@ import math
 import pytest
 
 import gxsim
-from gxsim.analysis.advice.adviser import propose_for_impact
 from gxsim.analysis.base.verdict import Verdict
+from gxsim.analysis.failures.outage.effects import Effect
+from gxsim.analysis.fixes.advice.adviser import propose_for_impact
+from gxsim.analysis.fixes.remediation.remedy import Remedy
 from gxsim.analysis.inputs.case import resolve_case
-from gxsim.analysis.outage.effects import Effect
-from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.commands.failures.lose.report.screen import lose_answer
 from tests.support import builders as b
 

@@ -6,7 +6,7 @@ import pytest
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.outage.effects import Effect
+from gxsim.analysis.failures.outage.effects import Effect
 from gxsim.commands.inputs.snapshot.exported_files import read_exported_objects
 from gxsim.commands.inputs.snapshot.redact import redact
 from gxsim.commands.inputs.snapshot.snapshot_file import write_file

@@ -11,7 +11,7 @@ import pytest
 from typer.testing import CliRunner
 
 import gxsim
-from gxsim.analysis.placement.increments import Tenant
+from gxsim.analysis.fit.placement.increments import Tenant
 from gxsim.cli import app
 from gxsim.commands.capacity.headroom.shapes import parse_candidate_node
 from gxsim.commands.report.render import REPORTERS, render

@@ -9,7 +9,7 @@ from IPython.display import display
 from IPython.utils.capture import capture_output
 
 import gxsim
-from gxsim.analysis.advice import risk_fixes, try_fix
+from gxsim.analysis.fixes.advice import risk_fixes, try_fix
 from gxsim.commands.failures.survive import score_fixes
 from gxsim.notebook.reply import NO_FIXES, TRYING_FIXES
 from tests.support import builders as b

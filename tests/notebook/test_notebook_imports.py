@@ -8,7 +8,7 @@ import pytest
 
 from tests.support.small_runs import app, node, write
 
-UNNEEDED = ("pandas", "networkx", "gxsim.analysis.drain.drain", "gxsim.commands.failures.run.report.screen")
+UNNEEDED = ("pandas", "networkx", "gxsim.analysis.questions.drain.drain", "gxsim.commands.failures.run.report.screen")
 PROGRAM = f"""
 import sys, gxsim
 print("numpy" in sys.modules)

@@ -8,9 +8,9 @@ import weakref
 import pytest
 
 import gxsim
+from gxsim.analysis.base.runs.runner import SimulationStart
+from gxsim.analysis.failures.outage.failure_sweep import FailureSweep
 from gxsim.analysis.inputs.input_summary import get_summary
-from gxsim.analysis.outage.failure_sweep import FailureSweep
-from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.commands.report.render import render
 from tests.support import builders as b
 from tests.support.suites import suite

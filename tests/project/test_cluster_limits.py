@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 import gxsim
-from gxsim.analysis.scenario.traffic_problems import ProblemKind, find_problems
+from gxsim.analysis.questions.scenario.traffic_problems import ProblemKind, find_problems
 from gxsim.commands.capacity.headroom.result import Headroom
 from gxsim.errors import ScenarioError
 from gxsim.model.base.notes import Action

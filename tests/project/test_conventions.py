@@ -14,7 +14,7 @@ LIBRARY_OWNERS = {
     "oxidd": "gxsim/commands/failures/availability/fault_tree",
     "promql_parser": "gxsim/monitoring/promql",
     "SALib": "gxsim/commands/studies/sweep",
-    "distributed": "gxsim/analysis/runs",
+    "distributed": "gxsim/analysis/base/runs",
     "yaml": "gxsim/loader",
     "typer": "gxsim/cli",
     "ipywidgets": "gxsim/notebook",
@@ -23,7 +23,7 @@ PRESENTATION_LIBRARIES = {"jinja2", "matplotlib"}
 PRESENTATION = re.compile(r"/report(/|\.py$)")
 BANNED_CALLS = {"eval", "exec", "hash", "time.time", "datetime.now", "datetime.utcnow", "yaml.load", "yaml.unsafe_load"}
 EXCEPTIONS = {
-    ("gxsim/analysis/placement/resource_table.py", "hash"),  # only in __hash__
+    ("gxsim/analysis/fit/placement/resource_table.py", "hash"),  # only in __hash__
     ("gxsim/kube/datastores/setting_syntax.py", "yaml"),  # a store's own configuration file; kube lies below loader
     ("gxsim/report/progress.py", "print"),  # commands and notebooks share the progress display
     ("gxsim/commands/inputs/snapshot/running_cluster.py", "datetime.now"),  # the time of a snapshot

@@ -7,9 +7,9 @@ from functools import cache
 import pytest
 
 import gxsim
-from gxsim.analysis.outage.effects import Effect
-from gxsim.analysis.scenario.result import Result
-from gxsim.analysis.scenario.simulate import simulate
+from gxsim.analysis.failures.outage.effects import Effect
+from gxsim.analysis.questions.scenario.result import Result
+from gxsim.analysis.questions.scenario.simulate import simulate
 from gxsim.fabric.backlog import STALLED
 from gxsim.util.units import approximate_duration
 from tests.support.answers import screen

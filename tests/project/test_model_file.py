@@ -11,8 +11,8 @@ import numpy as np
 import pytest
 import yaml
 
+from gxsim.analysis.base.state.initial_state import build_initial_state
 from gxsim.analysis.inputs.case import load
-from gxsim.analysis.state.initial_state import build_initial_state
 from gxsim.errors import ScenarioError
 from gxsim.kube.state import ClusterState
 from gxsim.kube.state.usage import pod_usage

@@ -14,7 +14,7 @@ NOTEBOOKS = sorted((ROOT / "notebooks").glob("*.ipynb"))
 MAX_IMAGE_BYTES = 150_000  # in Base64
 # Collect garbage as rarely as a command does, and repeat a node failure in one other scheduling order only.
 KERNEL_SETUP = (
-    "import gc; gc.set_threshold(100_000, 20, 20); import gxsim.analysis.runs.order_search as s; s.MAX_RUNS = 2"
+    "import gc; gc.set_threshold(100_000, 20, 20); import gxsim.analysis.base.runs.order_search as s; s.MAX_RUNS = 2"
 )
 
 

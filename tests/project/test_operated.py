@@ -9,9 +9,9 @@ import pytest
 from typer.testing import CliRunner
 
 import gxsim
-from gxsim.analysis.remediation.remedy import Remedy
-from gxsim.analysis.runs.runner import RunSpec, SimulationStart, node_stop_fault, simulate_failures
-from gxsim.analysis.scenario.channels import build_channels
+from gxsim.analysis.base.runs.runner import RunSpec, SimulationStart, node_stop_fault, simulate_failures
+from gxsim.analysis.fixes.remediation.remedy import Remedy
+from gxsim.analysis.questions.scenario.channels import build_channels
 from gxsim.cli import app
 from gxsim.commands.report.render import render
 from gxsim.fabric.capacity_tables import stage_capacities

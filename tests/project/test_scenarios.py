@@ -5,8 +5,8 @@ from itertools import combinations
 
 import pytest
 
-from gxsim.analysis.scenario.expectations import ExpectationResult
-from gxsim.analysis.scenario.simulate import simulate
+from gxsim.analysis.questions.scenario.expectations import ExpectationResult
+from gxsim.analysis.questions.scenario.simulate import simulate
 from gxsim.loader.case import Case
 from gxsim.loader.scenario.kinds import bundled_folder, incident_names, scenario_names
 from tests.support.answers import assert_fits_screen, screen

@@ -1,7 +1,7 @@
 """Programs select rows by the columns ``mitigation`` and ``cause``, so renaming a value needs an upgrade step."""
 
-from gxsim.analysis.drain import blockers
-from gxsim.analysis.remediation.remedy import Remedy
+from gxsim.analysis.fixes.remediation.remedy import Remedy
+from gxsim.analysis.questions.drain import blockers
 from gxsim.simulation.reasons import Cause
 
 MITIGATIONS = """

@@ -14,13 +14,13 @@ import numpy as np
 import pandas as pd
 import pytest
 
+from gxsim.analysis.base.runs.tables import TABLE_NAMES, RunTables
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.inputs.input_summary import summarise_input
-from gxsim.analysis.runs.tables import TABLE_NAMES, RunTables
-from gxsim.analysis.scenario.expectations import evaluate_expectations
-from gxsim.analysis.scenario.failure_headroom import HEADROOM
-from gxsim.analysis.scenario.impacts import with_impacts
-from gxsim.analysis.scenario.result import Result
+from gxsim.analysis.questions.scenario.expectations import evaluate_expectations
+from gxsim.analysis.questions.scenario.failure_headroom import HEADROOM
+from gxsim.analysis.questions.scenario.impacts import with_impacts
+from gxsim.analysis.questions.scenario.result import Result
 from gxsim.commands.failures.run.report.details import run_details
 from gxsim.commands.failures.run.report.expectations import describe_expectations
 from gxsim.commands.failures.run.report.page.html import page_details, render
@@ -665,7 +665,7 @@ try:
 except SystemExit:
     pass
 heavy = ("networkx", "pandas", "matplotlib", "joblib", "numba", *{unneeded!r})
-assert "gxsim.analysis.outage.denied_connections" in sys.modules  # the policies are judged
+assert "gxsim.analysis.failures.outage.denied_connections" in sys.modules  # the policies are judged
 print([name for name in sys.modules if name.startswith(heavy)], file=sys.stderr)
 """
     ended = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=False)
@@ -675,7 +675,7 @@ print([name for name in sys.modules if name.startswith(heavy)], file=sys.stderr)
 
 @pytest.mark.slow
 def test_dashboards_and_alerts_load_fabric_only_once_they_meet_a_channel() -> None:
-    program = "import sys, gxsim.analysis.scenario.dashboards, gxsim.commands.failures.alerts.alerts; "
+    program = "import sys, gxsim.analysis.questions.scenario.dashboards, gxsim.commands.failures.alerts.alerts; "
     program += "print('gxsim.fabric' in sys.modules)"
     assert (
         subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True).stdout == "False\n"

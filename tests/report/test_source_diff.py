@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from gxsim.analysis.edits.at_source import SourceChange
+from gxsim.analysis.fixes.edits.at_source import SourceChange
 from gxsim.loader.write_back.shareable_lines import find_private_change, mark_harmless_lines, split_lines
 from gxsim.report.common.patch_files import diff_file, source_files
 from gxsim.report.failures.source import apply_instructions

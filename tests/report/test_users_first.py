@@ -5,7 +5,7 @@ import math
 import pytest
 
 import gxsim
-from gxsim.analysis.outage.user_harms import HarmKind
+from gxsim.analysis.failures.outage.user_harms import HarmKind
 from gxsim.commands.changes.whatif.causes import find_change_harms
 from gxsim.commands.report.render import render
 from gxsim.report.failures.user_rows import list_user_rows

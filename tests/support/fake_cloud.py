@@ -4,7 +4,7 @@ from dataclasses import replace
 from itertools import product
 
 import gxsim
-from gxsim.analysis.placement.place import place_case
+from gxsim.analysis.fit.placement.place import place_case
 from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.node_pool import (
     CAPACITY_TYPE_LABEL,

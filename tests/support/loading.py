@@ -9,9 +9,9 @@ from pathlib import Path
 from unittest.mock import patch
 
 from gxsim.analysis.inputs.case import load
-from gxsim.analysis.scenario.expectations import ExpectationResult, evaluate_expectations
-from gxsim.analysis.scenario.result import Result
-from gxsim.analysis.scenario.simulate import LazyRun, simulate
+from gxsim.analysis.questions.scenario.expectations import ExpectationResult, evaluate_expectations
+from gxsim.analysis.questions.scenario.result import Result
+from gxsim.analysis.questions.scenario.simulate import LazyRun, simulate
 from gxsim.fabric.capacity import without_faults
 from gxsim.fabric.channel import Channel
 from gxsim.loader.apply.manifests import build_cluster
@@ -44,7 +44,7 @@ def scenario_result(name: str) -> Result:
 @contextmanager
 def two_scheduling_orders() -> Iterator[None]:
     """Repeat a run once instead of up to 31 times, for a test that reads the tables of the first run."""
-    with patch("gxsim.analysis.runs.order_search.MAX_RUNS", 2):
+    with patch("gxsim.analysis.base.runs.order_search.MAX_RUNS", 2):
         yield
 
 

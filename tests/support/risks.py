@@ -1,9 +1,9 @@
 """Build risks without a cluster."""
 
 from gxsim.analysis.base.fix_table import Fix, Label
-from gxsim.analysis.targets.applications import Application, ApplicationKind
-from gxsim.analysis.targets.importance import ORDINARY, Evidence, ImportanceClass, Rating
-from gxsim.analysis.targets.stakes import Stake, Urgency
+from gxsim.analysis.failures.targets.applications import Application, ApplicationKind
+from gxsim.analysis.failures.targets.importance import ORDINARY, Evidence, ImportanceClass, Rating
+from gxsim.analysis.failures.targets.stakes import Stake, Urgency
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.report.common.risk import Risk
 

@@ -4,8 +4,8 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-from gxsim.analysis.scenario.result import Result
-from gxsim.analysis.scenario.simulate import simulate
+from gxsim.analysis.questions.scenario.result import Result
+from gxsim.analysis.questions.scenario.simulate import simulate
 from tests.support import builders
 
 Object = dict[str, Any]

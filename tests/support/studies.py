@@ -2,7 +2,7 @@
 
 import shutil
 
-from gxsim.analysis.runs.parallel import NO_WORKERS
+from gxsim.analysis.base.runs.parallel import NO_WORKERS
 from gxsim.commands.studies.sweep import rounds
 from tests.support import builders
 from tests.support.paths import ROOT

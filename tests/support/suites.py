@@ -2,8 +2,8 @@
 
 from dataclasses import replace
 
-from gxsim.analysis.targets.assessment import Assessment
-from gxsim.analysis.targets.judge import Judge
+from gxsim.analysis.failures.targets.assessment import Assessment
+from gxsim.analysis.failures.targets.judge import Judge
 from gxsim.commands.failures.survive.assess import with_assessment
 from tests.support import builders as b
 

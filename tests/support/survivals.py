@@ -5,13 +5,13 @@ from dataclasses import replace
 from functools import cache
 
 import gxsim
-from gxsim.analysis.outage.damage import Damage, EvaluationMethod
-from gxsim.analysis.outage.effects import CriticalDomain, Effect, MissingPods, Overloaded
-from gxsim.analysis.outage.find_impacts import find_impacts
-from gxsim.analysis.outage.impact import Impact, object_ref
-from gxsim.analysis.runs.failures import BEGIN_S, Failure, FailureKind, fail_nodes
-from gxsim.analysis.targets.judge import Judge
-from gxsim.analysis.targets.suite import Suite, resolve_suite
+from gxsim.analysis.base.runs.failures import BEGIN_S, Failure, FailureKind, fail_nodes
+from gxsim.analysis.failures.outage.damage import Damage, EvaluationMethod
+from gxsim.analysis.failures.outage.effects import CriticalDomain, Effect, MissingPods, Overloaded
+from gxsim.analysis.failures.outage.find_impacts import find_impacts
+from gxsim.analysis.failures.outage.impact import Impact, object_ref
+from gxsim.analysis.failures.targets.judge import Judge
+from gxsim.analysis.failures.targets.suite import Suite, resolve_suite
 from gxsim.commands.failures.survive.assess import (
     HORIZON_S,
     AssessOptions,

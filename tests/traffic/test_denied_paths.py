@@ -9,10 +9,10 @@ import numpy as np
 import pytest
 import yaml
 
+from gxsim.analysis.base.state.initial_state import build_initial_state
 from gxsim.analysis.inputs.case import load
-from gxsim.analysis.scenario.request_model import complete_ignoring_policies, evaluate_path_denials
-from gxsim.analysis.scenario.simulate import simulate
-from gxsim.analysis.state.initial_state import build_initial_state
+from gxsim.analysis.questions.scenario.request_model import complete_ignoring_policies, evaluate_path_denials
+from gxsim.analysis.questions.scenario.simulate import simulate
 from gxsim.commands.report.render import render
 from gxsim.commands.traffic.paths.simulate import PathsAnswer
 from gxsim.loader.case import Case

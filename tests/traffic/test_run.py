@@ -11,9 +11,9 @@ import simpy
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from gxsim.analysis.scenario.data_plane import simulate_traffic
-from gxsim.analysis.scenario.result import Result
-from gxsim.analysis.scenario.simulate import simulate
+from gxsim.analysis.questions.scenario.data_plane import simulate_traffic
+from gxsim.analysis.questions.scenario.result import Result
+from gxsim.analysis.questions.scenario.simulate import simulate
 from gxsim.commands.traffic.paths.simulate import sweep_paths
 from gxsim.errors import InvariantError, ScenarioError
 from gxsim.loader.case import Case

@@ -7,7 +7,7 @@ import pytest
 import yaml
 
 from gxsim.analysis.inputs.case import load
-from gxsim.analysis.scenario.simulate import simulate
+from gxsim.analysis.questions.scenario.simulate import simulate
 from gxsim.commands.report.render import render
 from gxsim.loader.case import Case
 from tests.support.builders import dump_yaml

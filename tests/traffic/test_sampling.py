@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from gxsim.analysis.scenario.simulate import simulate
+from gxsim.analysis.questions.scenario.simulate import simulate
 from gxsim.traffic import sampling
 from gxsim.traffic.results.tables import traffic_tables
 from gxsim.traffic.run import run_traffic

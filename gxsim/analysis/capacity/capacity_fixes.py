@@ -6,9 +6,9 @@ from enum import StrEnum
 from gxsim.analysis.base.fix_table import Fix, Label
 from gxsim.analysis.capacity.load.load_result import PathOutage
 from gxsim.analysis.capacity.pinned_outages import PinnedOutageRow
-from gxsim.analysis.edits.demand_growth import AddedDemand
-from gxsim.analysis.edits.replica_growth import ReplicaCap, describe_raising_maximum
-from gxsim.analysis.placement.admission_denials import describe_quota_fix
+from gxsim.analysis.fit.placement.admission_denials import describe_quota_fix
+from gxsim.analysis.fixes.edits.demand_growth import AddedDemand
+from gxsim.analysis.fixes.edits.replica_growth import ReplicaCap, describe_raising_maximum
 from gxsim.model.base.table import Table
 from gxsim.util.sentences import Option, Sentence, gxsim_command
 from gxsim.util.units import listed

@@ -13,10 +13,10 @@ import numpy as np
 
 from gxsim.analysis.capacity.node_selection import LOCATION_LABELS, format_node_selector
 from gxsim.analysis.capacity.peak import count_temporary_pods
-from gxsim.analysis.gaps.assumed_cluster import STORAGE_CLASS
+from gxsim.analysis.fit.placement.later_pods import find_autoscaled_workloads
+from gxsim.analysis.fit.placement.place import Placed
+from gxsim.analysis.inputs.gaps.assumed_cluster import STORAGE_CLASS
 from gxsim.analysis.inputs.input_summary import PENDING_PODS, InputSummary
-from gxsim.analysis.placement.later_pods import find_autoscaled_workloads
-from gxsim.analysis.placement.place import Placed
 from gxsim.kube.controllers.admission.admission import Admission
 from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owners
 from gxsim.model.base.notes import UNKNOWN, Gap, GapReason, Note

@@ -4,10 +4,10 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import islice
 
+from gxsim.analysis.base.runs.control_plane_failures import ControlPlaneFailures
+from gxsim.analysis.base.runs.parallel import Nodes
+from gxsim.analysis.fit.placement.webhook_failures import WebhookFailures
 from gxsim.analysis.fit.sampling import MAX_NODE_SETS, choose_copied_failures
-from gxsim.analysis.placement.webhook_failures import WebhookFailures
-from gxsim.analysis.runs.control_plane_failures import ControlPlaneFailures
-from gxsim.analysis.runs.parallel import Nodes
 from gxsim.kube.state import ClusterState
 from gxsim.model.spec.model import Model
 

@@ -5,11 +5,11 @@ from collections.abc import Collection, Sequence
 
 import numpy as np
 
+from gxsim.analysis.base.runs.failures import Failure, FailureKind, fail_nodes
 from gxsim.analysis.capacity.load.load_result import LoadOverload
+from gxsim.analysis.failures.targets.suite import Suite
 from gxsim.analysis.fit.checker import find_shortage_after
 from gxsim.analysis.fit.sampling import FailureTolerance, enumerate_failures
-from gxsim.analysis.runs.failures import Failure, FailureKind, fail_nodes
-from gxsim.analysis.targets.suite import Suite
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.controllers.volume.attach_detach import VolumeHolders
 from gxsim.kube.scheduler import SchedulerProfile

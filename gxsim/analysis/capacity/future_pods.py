@@ -7,7 +7,7 @@ from functools import cached_property
 from gxsim.analysis.capacity.peak import PeakHpaRow
 from gxsim.analysis.fit.checker import reschedule_stranded_pods
 from gxsim.analysis.fit.outcomes import pending_reason
-from gxsim.analysis.placement.place import BATCH_KINDS, Placed
+from gxsim.analysis.fit.placement.place import BATCH_KINDS, Placed
 from gxsim.kube.controllers.admission.admission import Admission, AdmissionError
 from gxsim.kube.controllers.volume.immediate_claims import bind_immediately
 from gxsim.kube.scheduler import Framework, SchedulerProfile, trial_state

@@ -14,9 +14,9 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.buying.offers import rank_existing_shapes
-from gxsim.analysis.edits.stand_ins import find_original, is_stand_in
+from gxsim.analysis.fit.buying.offers import rank_existing_shapes
 from gxsim.analysis.fit.displaced_pods import belongs_to_node
+from gxsim.analysis.fixes.edits.stand_ins import find_original, is_stand_in
 from gxsim.kube.controllers.admission.node_name import selects_node
 from gxsim.kube.scheduler.plugins.taint_toleration import first_untolerated
 from gxsim.kube.state import CPU, MEMORY, ClusterState, pod_workload_key, top_owner

@@ -8,13 +8,13 @@ from collections.abc import Iterator, Sequence
 from gxsim.analysis.capacity.load.load_placement import LoadPlacer
 from gxsim.analysis.capacity.load.load_result import FACTORS
 from gxsim.analysis.capacity.load_relief import LoadReliever
-from gxsim.analysis.edits.load import LoadScope
-from gxsim.analysis.edits.revisions import apply_changes
-from gxsim.analysis.latency.highest_load import LoadSearch
-from gxsim.analysis.latency.objectives import ObjectiveMeter
-from gxsim.analysis.targets.exceptions import ExceptionTracker
-from gxsim.analysis.targets.judge import Status
-from gxsim.analysis.targets.suite import Suite
+from gxsim.analysis.failures.targets.exceptions import ExceptionTracker
+from gxsim.analysis.failures.targets.judge import Status
+from gxsim.analysis.failures.targets.suite import Suite
+from gxsim.analysis.fixes.edits.load import LoadScope
+from gxsim.analysis.fixes.edits.revisions import apply_changes
+from gxsim.analysis.questions.latency.highest_load import LoadSearch
+from gxsim.analysis.questions.latency.objectives import ObjectiveMeter
 from gxsim.loader.case import Case
 from gxsim.model.base.notes import UNKNOWN, Gap, GapReason, Note
 from gxsim.util.units import listed

@@ -21,13 +21,13 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.analysis.base.change import Change
+from gxsim.analysis.base.runs.parallel import Nodes
 from gxsim.analysis.capacity.load.load_placement import LoadPlacement, LoadPlacer
 from gxsim.analysis.fit.displaced_pods import belongs_to_node, is_pinned_to_nodes
 from gxsim.analysis.fit.sampling import FailureTolerance, choose_node_sets, enumerate_failures, failure_kind
-from gxsim.analysis.remediation.safety import check_edit, check_growth
-from gxsim.analysis.remediation.second_replica import is_assumed_stateless
-from gxsim.analysis.runs.parallel import Nodes
-from gxsim.analysis.utilisation.table import Limit, Utilisation
+from gxsim.analysis.fit.utilisation.table import Limit, Utilisation
+from gxsim.analysis.fixes.remediation.safety import check_edit, check_growth
+from gxsim.analysis.fixes.remediation.second_replica import is_assumed_stateless
 from gxsim.kube.controllers.admission.admission import Admission
 from gxsim.kube.decode.pods import with_containers
 from gxsim.kube.demand.containers import find_main_container, long_running_containers
@@ -44,7 +44,7 @@ from gxsim.util.units import Quantity
 lazy from gxsim.analysis.capacity.load.load_limits import MAX_RESCHEDULED
 
 if TYPE_CHECKING:
-    from gxsim.analysis.latency.highest_load import ObjectiveLimit
+    from gxsim.analysis.questions.latency.highest_load import ObjectiveLimit
 
 MARGIN = 1.1  # assumed: above the need, because pods may land on other nodes than the simulated ones
 MAX_NODE_SHARE = 0.25  # of a node's CPU; a workload that can have more pods does not get larger ones

@@ -7,10 +7,10 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Annotated
 
+from gxsim.analysis.fit.placement.later_pods import find_autoscaled_workloads
+from gxsim.analysis.fit.placement.peak_fit import find_lowest_priority
+from gxsim.analysis.fit.placement.scale_up import ScaleUp
 from gxsim.analysis.fit.placer import Rescheduler
-from gxsim.analysis.placement.later_pods import find_autoscaled_workloads
-from gxsim.analysis.placement.peak_fit import find_lowest_priority
-from gxsim.analysis.placement.scale_up import ScaleUp
 from gxsim.kube.controllers.admission.admission import AdmissionError
 from gxsim.kube.controllers.workloads.deployment import resolve_int_or_percent
 from gxsim.kube.scheduler import DEFAULT_PROFILE, SchedulerProfile, trial_state

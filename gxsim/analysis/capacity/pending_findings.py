@@ -4,8 +4,6 @@ from collections import Counter, defaultdict
 from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import replace
 
-from gxsim.analysis.advice.candidate import TrialFinding, draft_fix
-from gxsim.analysis.advice.try_fix import TrialBudget
 from gxsim.analysis.base.fix_table import Fix, Label, Measure
 from gxsim.analysis.capacity.capacity_fixes import Concern
 from gxsim.analysis.capacity.pending_pods import (
@@ -19,10 +17,12 @@ from gxsim.analysis.capacity.pending_pods import (
 )
 from gxsim.analysis.fit.checker import reschedule_stranded_pods
 from gxsim.analysis.fit.outcomes import PendingPods
-from gxsim.analysis.placement.cost import summarise_cost
-from gxsim.analysis.remediation.fixes import find_copied_node
-from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.remediation.remedy import Remedy
+from gxsim.analysis.fit.placement.cost import summarise_cost
+from gxsim.analysis.fixes.advice.candidate import TrialFinding, draft_fix
+from gxsim.analysis.fixes.advice.try_fix import TrialBudget
+from gxsim.analysis.fixes.remediation.fixes import find_copied_node
+from gxsim.analysis.fixes.remediation.proposal import Proposal
+from gxsim.analysis.fixes.remediation.remedy import Remedy
 from gxsim.kube.scheduler import SchedulerProfile
 from gxsim.kube.state import ClusterState
 from gxsim.loader.node_pools.membership import name_pools
@@ -33,7 +33,7 @@ from gxsim.model.k8s.node import Node, zone_of
 from gxsim.model.k8s.node_names import shorten_node_names
 from gxsim.util.sentences import NamedNode, Sentence, join_sentences
 from gxsim.util.units import counted, listed
-lazy from gxsim.analysis.placement.scattered_capacity import ClearingMoves
+lazy from gxsim.analysis.fit.placement.scattered_capacity import ClearingMoves
 
 MAX_MEASURED_FAILURES = 12  # The search behind the proposal has rescheduled the pods of the others.
 MAX_QUICK_PODS = 200  # Up to here, a trial can afford whole answers and timed failures.

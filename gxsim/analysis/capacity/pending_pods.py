@@ -5,15 +5,15 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import Annotated, NamedTuple
 
-from gxsim.analysis.edits.stand_ins import find_original
+from gxsim.analysis.base.runs.parallel import Nodes
 from gxsim.analysis.fit.checker import FitChecker
 from gxsim.analysis.fit.displaced_pods import list_pods_needing_nodes
 from gxsim.analysis.fit.outcomes import PendingPods, list_unplaced_pods
 from gxsim.analysis.fit.sampling import choose_node_sets
-from gxsim.analysis.remediation.causes import Unavailability
-from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.remediation.unblock import Unblocker
-from gxsim.analysis.runs.parallel import Nodes
+from gxsim.analysis.fixes.edits.stand_ins import find_original
+from gxsim.analysis.fixes.remediation.causes import Unavailability
+from gxsim.analysis.fixes.remediation.proposal import Proposal
+from gxsim.analysis.fixes.remediation.unblock import Unblocker
 from gxsim.kube.scheduler import SchedulerProfile
 from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owner
 from gxsim.loader.scenario.targets import workload_target

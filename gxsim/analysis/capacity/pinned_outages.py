@@ -6,14 +6,14 @@ from typing import Annotated
 
 import numpy as np
 
+from gxsim.analysis.base.runs.control_plane_failures import ControlPlaneFailures
+from gxsim.analysis.base.runs.parallel import Nodes
 from gxsim.analysis.capacity.spare_replicas import PodMask
-from gxsim.analysis.edits.stand_ins import is_stand_in
+from gxsim.analysis.failures.targets.exceptions import ExceptionTracker
+from gxsim.analysis.failures.targets.suite import Suite
 from gxsim.analysis.fit.displaced_pods import NodeDisruption, belongs_to_node, is_pinned_to_nodes, rescheduling_blocker
 from gxsim.analysis.fit.sampling import MAX_CHECKED_FAILURES, FailureTolerance, enumerate_failures, name_failure
-from gxsim.analysis.runs.control_plane_failures import ControlPlaneFailures
-from gxsim.analysis.runs.parallel import Nodes
-from gxsim.analysis.targets.exceptions import ExceptionTracker
-from gxsim.analysis.targets.suite import Suite
+from gxsim.analysis.fixes.edits.stand_ins import is_stand_in
 from gxsim.kube.state import NO_OWNER, PENDING, ClusterState, pod_top_owners, pod_workload_key, pod_workload_kind
 from gxsim.kube.state.selection import pods_on_nodes, service_pod_mask
 from gxsim.model.base.table import Row, Table, TableSchema

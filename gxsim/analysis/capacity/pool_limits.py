@@ -6,7 +6,7 @@ from typing import Annotated
 
 from msgspec import structs
 
-from gxsim.analysis.buying.offers import Offer
+from gxsim.analysis.fit.buying.offers import Offer
 from gxsim.kube.node_pools.capacity import ClusterTotals, PoolUsage
 from gxsim.kube.state import ClusterState
 from gxsim.loader.nodes.machine_types import machine_type_of

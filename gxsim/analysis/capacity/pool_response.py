@@ -7,8 +7,8 @@ and says how many they are.
 
 from collections.abc import Callable, Collection, Iterable
 
-from gxsim.analysis.buying.offers import Offer
-from gxsim.analysis.buying.trial_nodes import add_node
+from gxsim.analysis.fit.buying.offers import Offer
+from gxsim.analysis.fit.buying.trial_nodes import add_node
 from gxsim.analysis.fit.outcomes import PendingPods
 from gxsim.analysis.fit.placer import PodPlacer
 from gxsim.kube.controllers.admission.node_name import selects_node

@@ -6,10 +6,10 @@ from typing import Any
 
 import numpy as np
 
-from gxsim.analysis.buying.trial_nodes import create_pods
+from gxsim.analysis.base.state.initial_state import build_unscheduled_state
+from gxsim.analysis.fit.buying.trial_nodes import create_pods
+from gxsim.analysis.fit.placement.required_quotas import RequiredQuotas, find_rejected_owners, find_required_quotas
 from gxsim.analysis.inputs.input_summary import REJECTED_PODS, InputSummary, RejectedPodsRow, rejected_pods_table
-from gxsim.analysis.placement.required_quotas import RequiredQuotas, find_rejected_owners, find_required_quotas
-from gxsim.analysis.state.initial_state import build_unscheduled_state
 from gxsim.kube.apiserver.admission_context import object_name, object_namespace
 from gxsim.kube.apiserver.pod_requests import Quantities
 from gxsim.kube.controllers.admission.admission import Admission

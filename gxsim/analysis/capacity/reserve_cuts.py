@@ -5,12 +5,12 @@ from dataclasses import replace
 
 import numpy as np
 
-from gxsim.analysis.buying.buyer import ReserveCut
-from gxsim.analysis.buying.market import NodeMarket
 from gxsim.analysis.capacity.reserves import Reserves
+from gxsim.analysis.fit.buying.buyer import ReserveCut
+from gxsim.analysis.fit.buying.market import NodeMarket
 from gxsim.analysis.fit.packing.groups import InterchangeablePods, Ints
 from gxsim.analysis.fit.packing.mixes import Cut
-from gxsim.analysis.placement.reserves import ReserveLevel, measure_reserves
+from gxsim.analysis.fit.placement.reserves import ReserveLevel, measure_reserves
 from gxsim.kube.state import ClusterState
 from gxsim.loader.node_pools.membership import CONTROL_PLANE
 from gxsim.model.spec.expectation import Expectation

@@ -3,9 +3,9 @@
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 
-from gxsim.analysis.placement.reserves import ReserveCheck, ReserveLevel, measure_reserves, name_reserve_object
-from gxsim.analysis.targets.exceptions import ExceptionTracker
-from gxsim.analysis.targets.suite import Suite
+from gxsim.analysis.failures.targets.exceptions import ExceptionTracker
+from gxsim.analysis.failures.targets.suite import Suite
+from gxsim.analysis.fit.placement.reserves import ReserveCheck, ReserveLevel, measure_reserves, name_reserve_object
 from gxsim.kube.state import ClusterState
 from gxsim.model.spec.expectation import Expectation
 

@@ -11,11 +11,11 @@ from functools import cached_property
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.edits.stand_ins import is_stand_in
 from gxsim.analysis.fit.checker import FitChecker, find_shortage_after
 from gxsim.analysis.fit.displaced_pods import NodeDisruption, list_displaced_pods
 from gxsim.analysis.fit.outcomes import PendingPods
 from gxsim.analysis.fit.sampling import FailureTolerance, enumerate_failures
+from gxsim.analysis.fixes.edits.stand_ins import is_stand_in
 from gxsim.kube.scheduler import SchedulerProfile
 from gxsim.kube.state import NO_OWNER, PENDING, ClusterState, pod_top_owner, pod_top_owners, pod_workload_key
 from gxsim.kube.state.selection import service_pod_mask

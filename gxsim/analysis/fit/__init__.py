@@ -4,8 +4,11 @@ Start with ``checker``. It takes the failures from ``sampling`` and their pods f
 records of ``outcomes``. Only it uses the ``engines``. ``orders`` repeats a failure in other orders of pods, and
 ``placer`` changes a state in place. Whether the pods could fit in any arrangement is a question for ``packing``.
 
-Admission, the retry limits of Jobs and the health of the control plane are not considered. For PDBs, see
-``analysis.state.pdb_eviction``.
+``placement`` is ``gxsim place``, with the checks that other commands share. ``buying`` chooses the nodes to add until
+the pods fit, and ``utilisation`` measures whether they carry their load.
+
+The checker does not consider admission, the retry limits of Jobs or the health of the control plane. For PDBs, see
+``analysis.base.state.pdb_eviction``.
 
 This package decides:
 

@@ -15,6 +15,7 @@ from typing import Any, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.analysis.base.runs.parallel import Nodes, map_failures
 from gxsim.analysis.fit.displaced_pods import (
     NodeDisruption,
     find_stranded_pods,
@@ -27,7 +28,6 @@ from gxsim.analysis.fit.engines.trial import TrialScheduler, mask_surviving
 from gxsim.analysis.fit.outcomes import PendingPods, Rescheduling, describe_shortage, pending_despite_pools
 from gxsim.analysis.fit.placer import PodPlacer
 from gxsim.analysis.fit.sampling import FailureTolerance, count_further_failures, enumerate_failures
-from gxsim.analysis.runs.parallel import Nodes, map_failures
 from gxsim.kube.scheduler import Framework, SchedulerProfile, trial_state
 from gxsim.kube.state import ClusterState
 from gxsim.util.rng import Streams

@@ -8,7 +8,7 @@ from itertools import chain
 
 import numpy as np
 
-from gxsim.analysis.runs.parallel import Nodes
+from gxsim.analysis.base.runs.parallel import Nodes
 from gxsim.kube.controllers.admission.node_name import selects_node
 from gxsim.kube.controllers.node.node_lifecycle import UNREACHABLE
 from gxsim.kube.controllers.node.taint_eviction import toleration_s

@@ -10,6 +10,9 @@ from collections.abc import Callable, Collection, Iterator, Sequence
 from itertools import islice
 from typing import NamedTuple
 
+from gxsim.analysis.base.runs.order_search import MIN_RUNS, OrderSearch
+from gxsim.analysis.base.runs.parallel import Nodes
+from gxsim.analysis.base.runs.work_budget import WorkBudget
 from gxsim.analysis.fit.checker import FitChecker
 from gxsim.analysis.fit.displaced_pods import (
     NodeDisruption,
@@ -18,9 +21,6 @@ from gxsim.analysis.fit.displaced_pods import (
     list_reschedulable_pods,
 )
 from gxsim.analysis.fit.outcomes import PendingPods, Rescheduling, describe_shortage, pending_despite_pools
-from gxsim.analysis.runs.order_search import MIN_RUNS, OrderSearch
-from gxsim.analysis.runs.parallel import Nodes
-from gxsim.analysis.runs.work_budget import WorkBudget
 from gxsim.kube.scheduler import SchedulerProfile
 from gxsim.kube.state import CPU, MEMORY, ClusterState, pod_workload_key
 from gxsim.util.rng import Streams

@@ -5,9 +5,9 @@ from collections.abc import Collection
 from dataclasses import dataclass
 from typing import NamedTuple
 
+from gxsim.analysis.base.runs.parallel import Nodes
 from gxsim.analysis.fit.displaced_pods import is_pinned_to_nodes
 from gxsim.analysis.fit.sampling import name_failure
-from gxsim.analysis.runs.parallel import Nodes
 from gxsim.kube.node_pools.repair import assume_repairs
 from gxsim.kube.node_pools.scale_up import can_trigger_scale_up, plan_scale_up, record_launch
 from gxsim.kube.scheduler import Decision, Framework, SchedulerProfile

@@ -13,9 +13,9 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.analysis.base.runs.failures import zone_failures
+from gxsim.analysis.base.runs.parallel import Nodes
 from gxsim.analysis.fit.displaced_pods import belongs_to_node
-from gxsim.analysis.runs.failures import zone_failures
-from gxsim.analysis.runs.parallel import Nodes
 from gxsim.kube.scheduler.nodes import NodeTable
 from gxsim.kube.scheduler.plugins.node_affinity import required_nodes
 from gxsim.kube.state import CPU, MEMORY, PODS, ClusterState

@@ -1,4 +1,6 @@
-"""Load the input of a command into a Case, apply changes to it, and summarize it. Start with ``case``.
+"""Load the input of a command into a Case, and summarize it. Start with ``case``.
+
+``gaps`` finds what is unread or unsimulated. ``connectivity`` and ``rbac`` evaluate the input's policies.
 
 This package decides:
 

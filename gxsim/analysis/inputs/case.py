@@ -37,9 +37,9 @@ from gxsim.model.spec.request_paths import TracedPath
 from gxsim.util.memory_files import mounted
 from gxsim.util.progress import LOAD, step
 lazy from gxsim.analysis.inputs.input_errors import raise_all_load_errors
+lazy from gxsim.analysis.inputs.rbac.privilege_diff import describe_applied_privileges
 lazy from gxsim.analysis.inputs.rollout import roll_out
 lazy from gxsim.analysis.inputs.traced_requests import with_traced_requests
-lazy from gxsim.analysis.rbac.privilege_diff import describe_applied_privileges
 lazy from gxsim.simulation.faults.parameters import ineffective_parameter_notes
 
 

@@ -14,7 +14,7 @@ from gxsim.model.base.notes import Note
 from gxsim.model.spec.model import Model
 
 if TYPE_CHECKING:
-    from gxsim.analysis.runs.runner import SimulationStart
+    from gxsim.analysis.base.runs.runner import SimulationStart
 
 Documents = list[Document]
 WITH_SOURCE = "--with"  # the ``file`` of the documents and patches that its values stand for

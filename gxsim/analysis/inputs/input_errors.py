@@ -10,7 +10,7 @@ from dataclasses import replace
 from fnmatch import fnmatchcase
 from functools import partial
 
-from gxsim.analysis.state.initial_state import build_initial_state, build_unscheduled_state
+from gxsim.analysis.base.state.initial_state import build_initial_state, build_unscheduled_state
 from gxsim.errors import ErrorCollector, ScenarioError, combine_errors, raise_all
 from gxsim.kube.state import ClusterState
 from gxsim.loader.case import Case

@@ -13,10 +13,10 @@ from dataclasses import replace
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.analysis.base.runs.runner import SimulationStart
+from gxsim.analysis.base.state.service_status import find_unready_services
 from gxsim.analysis.inputs.rollout_notes import STALLED, describe_rollout, unsettled_note
 from gxsim.analysis.inputs.rollout_run import ManifestRollout, has_new_template
-from gxsim.analysis.runs.runner import SimulationStart
-from gxsim.analysis.state.service_status import find_unready_services
 from gxsim.kube.controllers.common.names import CONTROLLER_LABELS, REVISION_LABEL, revision_name
 from gxsim.kube.controllers.workloads.stateful_set import revision_label
 from gxsim.kube.kubelet.pod_timing import ObservedStartup, ObservedStartups

@@ -10,8 +10,8 @@ from operator import gt
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.runs.preemption import Preemptor, find_preemptors
-from gxsim.analysis.runs.runner import SimulationStart, create_simulation
+from gxsim.analysis.base.runs.preemption import Preemptor, find_preemptors
+from gxsim.analysis.base.runs.runner import SimulationStart, create_simulation
 from gxsim.kube.controllers.common.names import HASH_LABEL
 from gxsim.kube.controllers.node.taint_eviction import toleration_s
 from gxsim.kube.datastores.seals import is_sealed

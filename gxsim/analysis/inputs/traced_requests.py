@@ -4,7 +4,7 @@ import fnmatch
 from collections.abc import Iterator
 from dataclasses import replace
 
-from gxsim.analysis.state.initial_state import build_unscheduled_state
+from gxsim.analysis.base.state.initial_state import build_unscheduled_state
 from gxsim.loader.case import Case
 from gxsim.loader.files.fields import suggest_name
 from gxsim.loader.objects.ingresses import find_backends, find_partly_read_classes, find_routes

@@ -16,7 +16,7 @@ from gxsim.cli.common.view import View, with_view
 from gxsim.util.output_folder import OutputFolder
 from gxsim.util.output_record import PLAN_FILES, REPORT_FILES
 from gxsim.util.progress import SIMULATE, step
-lazy from gxsim.analysis.gaps.assumed_cluster import lacks_nodes
+lazy from gxsim.analysis.inputs.gaps.assumed_cluster import lacks_nodes
 lazy from gxsim.analysis.inputs.input_date import find_input_date
 lazy from gxsim.cli.common.answers import preview_findings
 lazy from gxsim.commands.capacity.forecast.dates import parse_start

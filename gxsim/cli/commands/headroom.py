@@ -18,8 +18,8 @@ from gxsim.cli.common.view import View, with_view
 from gxsim.util.output_folder import OutputFolder
 from gxsim.util.output_record import PLAN_FILES, REPORT_FILES
 from gxsim.util.progress import SIMULATE, step
-lazy from gxsim.analysis.gaps.assumed_cluster import lacks_nodes
 lazy from gxsim.analysis.inputs.case import resolve_case
+lazy from gxsim.analysis.inputs.gaps.assumed_cluster import lacks_nodes
 lazy from gxsim.cli.common.answers import preview_findings
 lazy from gxsim.commands.capacity.headroom.demand import summarise_demand
 lazy from gxsim.commands.capacity.headroom.headroom import headroom as find_headroom

@@ -12,7 +12,7 @@ from gxsim.cli.common.output import MoreFiles, Runs, ScenarioName, echo
 from gxsim.cli.common.targets import Objectives
 from gxsim.cli.common.view import View, with_view
 from gxsim.util.progress import SIMULATE, step
-lazy from gxsim.analysis.latency.request_load import complete_before_load
+lazy from gxsim.analysis.questions.latency.request_load import complete_before_load
 lazy from gxsim.cli.common.answers import preview_findings, show_answer
 lazy from gxsim.commands.report.render import render
 lazy from gxsim.commands.traffic.paths.paths import paths as simulate_paths

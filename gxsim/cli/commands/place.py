@@ -9,8 +9,8 @@ from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.loading import with_loading
 from gxsim.cli.common.output import Files
 from gxsim.cli.common.view import View, with_view
+lazy from gxsim.analysis.fit.placement.place import place as place_pods
 lazy from gxsim.analysis.inputs.case import resolve_case
-lazy from gxsim.analysis.placement.place import place as place_pods
 lazy from gxsim.cli.common.answers import show_answer
 lazy from gxsim.commands.capacity.place.report import place_answer
 

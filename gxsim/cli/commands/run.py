@@ -21,7 +21,7 @@ from gxsim.util.output_folder import OutputFolder
 from gxsim.util.output_record import AFTER, DATA_FILES, FIX_FILES, REPORT_FILES
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.shell_command import command_words
-lazy from gxsim.analysis.scenario.replay import replay
+lazy from gxsim.analysis.questions.scenario.replay import replay
 lazy from gxsim.cli.common.answers import preview_findings, show_answer
 lazy from gxsim.commands.failures.run.report.page.openmetrics import check_export, export_lines, write_openmetrics
 lazy from gxsim.commands.failures.run.report.screen import quiet_answer, run_answer

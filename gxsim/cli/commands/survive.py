@@ -24,7 +24,7 @@ from gxsim.util.output_record import EXCEPTIONS, FIX_FILES, PAGE, PLAN, REPORT_F
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.shell_command import command_words
 from gxsim.util.units import counted
-lazy from gxsim.analysis.advice.whole_plan import WholePlan
+lazy from gxsim.analysis.fixes.advice.whole_plan import WholePlan
 lazy from gxsim.analysis.inputs.case import resolve_case
 lazy from gxsim.cli.common.answers import preview_findings, show_answer
 lazy from gxsim.commands.failures.survive.report.drift import drift_caveats

@@ -5,7 +5,7 @@ from typing import Annotated
 
 import typer
 
-lazy from gxsim.analysis.remediation.second_replica import confirm_replicas
+lazy from gxsim.analysis.fixes.remediation.second_replica import confirm_replicas
 lazy from gxsim.loader.case import Case
 
 ConfirmedReplicas = Annotated[

@@ -7,8 +7,8 @@ import typer
 
 from gxsim.cli.common.view import View
 from gxsim.util.output_folder import OutputFolder
-lazy from gxsim.analysis.after.final_state import HasFinalState
 lazy from gxsim.analysis.base.result import CommandResult
+lazy from gxsim.analysis.failures.after.final_state import HasFinalState
 lazy from gxsim.commands.report.folder_contents import after_file, build_plan_contents
 lazy from gxsim.loader.case import Case
 lazy from gxsim.report.capacity.totals_change import with_totals_change

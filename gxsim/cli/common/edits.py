@@ -13,8 +13,8 @@ from gxsim.cli.common.view import Command, View, parameters_of, set_parameters, 
 from gxsim.loader.render.options import MODEL_PREFIX, use_render_options
 from gxsim.util.shell_command import check_not_masked
 lazy from gxsim.analysis.base.change import Change
-lazy from gxsim.analysis.edits.plans import list_model_fields
-lazy from gxsim.analysis.edits.revisions import apply_changes
+lazy from gxsim.analysis.fixes.edits.plans import list_model_fields
+lazy from gxsim.analysis.fixes.edits.revisions import apply_changes
 lazy from gxsim.loader.case import Case
 lazy from gxsim.loader.node_pools.node_sets import split_prefix
 lazy from gxsim.loader.scenario.targets import is_cluster_scoped

@@ -6,7 +6,7 @@ from typing import Annotated, Any
 import typer
 
 from gxsim.cli.common.view import Command, parameters_of, set_parameters
-lazy from gxsim.analysis.runs.parallel import use_workers
+lazy from gxsim.analysis.base.runs.parallel import use_workers
 
 COMMANDS_WITH_WORKERS = (
     "advise alerts availability check diff drain forecast headroom ledger lose paths run size survive whatif"

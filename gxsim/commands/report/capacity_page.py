@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Any
 
 from gxsim.analysis.capacity.sizing.result import Sizing
-from gxsim.analysis.scenario.replay import Replay
+from gxsim.analysis.questions.scenario.replay import Replay
 from gxsim.commands.capacity.forecast.demand import DemandForecast
 from gxsim.commands.capacity.forecast.report.plan_page import budget_context
 from gxsim.commands.capacity.forecast.result import StorageForecast
@@ -20,8 +20,8 @@ from gxsim.report.page.answer_page import answer_texts
 from gxsim.report.page.files import summary
 from gxsim.report.text.name_lists import use_name_lists
 from gxsim.util.output_record import PAGE
-lazy from gxsim.analysis.advice.patch_plan import FixPlan
-lazy from gxsim.analysis.advice.whole_plan import WholePlan
+lazy from gxsim.analysis.fixes.advice.patch_plan import FixPlan
+lazy from gxsim.analysis.fixes.advice.whole_plan import WholePlan
 
 CapacityResult = Headroom | Sizing | StorageForecast | Replay | DemandSummary | DemandForecast
 TOTALS_TITLE, IDLE_TITLE = "Where capacity goes", "Why capacity is idle"

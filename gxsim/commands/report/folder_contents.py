@@ -4,11 +4,11 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from gxsim.analysis.advice.patch_plan import FixPlan, collect_fixes, plan_fixes
-from gxsim.analysis.advice.whole_plan import join_steps, list_steps, prepare_checker
 from gxsim.analysis.base.fix_table import FIXES, list_fixes
 from gxsim.analysis.base.patch import Patch
 from gxsim.analysis.base.result import CommandResult
+from gxsim.analysis.fixes.advice.patch_plan import FixPlan, collect_fixes, plan_fixes
+from gxsim.analysis.fixes.advice.whole_plan import join_steps, list_steps, prepare_checker
 from gxsim.loader.case import Case
 from gxsim.report.common.plan_file import describe_written_plan, plan_file
 from gxsim.report.common.risk import Risk
@@ -18,9 +18,9 @@ from gxsim.report.failures.source import source_instructions, with_location
 from gxsim.report.page.files import summary
 from gxsim.util.output_record import AFTER, PATCHES, SUMMARY
 from gxsim.util.units import counted
-lazy from gxsim.analysis.after.final_state import FinalState
-lazy from gxsim.analysis.drain.drain_plan import DrainPlan
-lazy from gxsim.analysis.drain.upgrade_plan import UpgradePlan
+lazy from gxsim.analysis.failures.after.final_state import FinalState
+lazy from gxsim.analysis.questions.drain.drain_plan import DrainPlan
+lazy from gxsim.analysis.questions.drain.upgrade_plan import UpgradePlan
 lazy from gxsim.commands.failures.drain.report.page import drain_files
 lazy from gxsim.commands.inputs.snapshot.saved_state import encode_cluster
 

@@ -3,13 +3,13 @@
 from collections import ChainMap
 from dataclasses import replace
 
-from gxsim.analysis.advice.advice_tables import AdviceTables
-from gxsim.analysis.advice.patch_plan import collect_fixes, plan_fixes
-from gxsim.analysis.advice.whole_plan import list_steps, prepare_checker
 from gxsim.analysis.base.fix_table import list_fixes
-from gxsim.analysis.outage.impact import IMPACTS
-from gxsim.analysis.scenario.result import Result
-from gxsim.analysis.targets.root_causes import ROOT_CAUSES
+from gxsim.analysis.failures.outage.impact import IMPACTS
+from gxsim.analysis.failures.targets.root_causes import ROOT_CAUSES
+from gxsim.analysis.fixes.advice.advice_tables import AdviceTables
+from gxsim.analysis.fixes.advice.patch_plan import collect_fixes, plan_fixes
+from gxsim.analysis.fixes.advice.whole_plan import list_steps, prepare_checker
+from gxsim.analysis.questions.scenario.result import Result
 from gxsim.commands.report.folder_contents import FolderContents
 from gxsim.commands.report.render import render
 from gxsim.report.common import document

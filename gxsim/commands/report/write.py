@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Protocol
 
 from gxsim.analysis.base.result import CommandResult
-from gxsim.analysis.scenario.result import Result
+from gxsim.analysis.questions.scenario.result import Result
 from gxsim.commands.report.render import render
 from gxsim.commands.report.run_files import build_loss_contents, run_files
 from gxsim.errors import ScenarioError
@@ -15,9 +15,9 @@ from gxsim.report.text.name_lists import use_name_lists
 from gxsim.util.output_folder import OutputFolder
 from gxsim.util.output_record import PAGE
 lazy from gxsim.analysis.capacity.sizing.result import Sizing
-lazy from gxsim.analysis.drain.drain_plan import DrainPlan
-lazy from gxsim.analysis.drain.upgrade_plan import UpgradePlan
-lazy from gxsim.analysis.scenario.replay import Replay
+lazy from gxsim.analysis.questions.drain.drain_plan import DrainPlan
+lazy from gxsim.analysis.questions.drain.upgrade_plan import UpgradePlan
+lazy from gxsim.analysis.questions.scenario.replay import Replay
 lazy from gxsim.commands.capacity.forecast.result import StorageForecast
 lazy from gxsim.commands.capacity.headroom.result import Headroom
 lazy from gxsim.commands.failures.availability.availability import Availability

@@ -7,6 +7,6 @@ the result.
 This package decides:
 
 - Which other environments use a file? ``OtherEnvironments`` in ``environments``.
-- Which file or Helm value takes a fix? ``SourceEditor`` in ``editor``, confirmed by ``analysis.edits.at_source``.
+- Which file or Helm value takes a fix? ``SourceEditor`` in ``editor``, confirmed by ``analysis.fixes.edits.at_source``.
 - Which lines may a diff quote? ``shareable_lines``.
 """

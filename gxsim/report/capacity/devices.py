@@ -4,7 +4,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
-from gxsim.analysis.placement.devices import DeviceRow, count_devices, is_accelerator
+from gxsim.analysis.fit.placement.devices import DeviceRow, count_devices, is_accelerator
 from gxsim.kube.state import ClusterState
 from gxsim.model.base.table import Table
 from gxsim.report.text.grid import Grid, keep_constant_columns

@@ -1,6 +1,6 @@
 """Say that a capacity is extrapolated from a lower load, in the same words in every command."""
 
-from gxsim.analysis.utilisation.extrapolation import CapacityRange
+from gxsim.analysis.fit.utilisation.extrapolation import CapacityRange
 
 INSIDE_RANGE = "This load is inside that range, so the answer is uncertain. Measure at a higher load."
 

@@ -3,7 +3,7 @@
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from gxsim.analysis.placement.grouping import DOWN_GROUP, PENDING_GROUP, Grouping, GroupKind
+from gxsim.analysis.fit.placement.grouping import DOWN_GROUP, PENDING_GROUP, Grouping, GroupKind
 from gxsim.model.k8s.node_names import shorten_node_names
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, row
 from gxsim.util.units import human_bytes, human_cpu

@@ -4,11 +4,11 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
-from gxsim.analysis.comparison.moves import MOVES, MoveRow
-from gxsim.analysis.placement.grouping import Grouping, GroupKind
-from gxsim.analysis.placement.place import NODE_REQUESTS
-from gxsim.analysis.placement.totals import NodeCharges
-from gxsim.analysis.placement.totals_change import join_totals
+from gxsim.analysis.fit.placement.grouping import Grouping, GroupKind
+from gxsim.analysis.fit.placement.place import NODE_REQUESTS
+from gxsim.analysis.fit.placement.totals import NodeCharges
+from gxsim.analysis.fit.placement.totals_change import join_totals
+from gxsim.analysis.questions.comparison.moves import MOVES, MoveRow
 from gxsim.model.base.table import Table
 from gxsim.report.capacity.group_cells import GridColumn
 from gxsim.report.capacity.totals_change import TotalsChange, change_grid, format_change
@@ -16,7 +16,7 @@ from gxsim.report.text.grid import Cell, Grid, Heading, Tone
 from gxsim.report.text.table_drawing import draw_table
 
 if TYPE_CHECKING:
-    from gxsim.analysis.comparison.placement_diff import Difference
+    from gxsim.analysis.questions.comparison.placement_diff import Difference
 
 Row = Mapping[str, Any]
 

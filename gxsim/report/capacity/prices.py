@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Sequence
 from typing import Protocol
 
-from gxsim.analysis.placement.price_basis import PriceBasis, build_price_option
+from gxsim.analysis.fit.placement.price_basis import PriceBasis, build_price_option
 from gxsim.loader.nodes.prices import format_money
 from gxsim.report.text.formatting import listed
 from gxsim.util.sentences import Option, Sentence

@@ -11,12 +11,12 @@ from gxsim.analysis.capacity.large_pods import PreemptionSaving
 from gxsim.analysis.capacity.pending_pods import name_workload
 from gxsim.analysis.capacity.sizing.limit import surviving_nodes
 from gxsim.analysis.capacity.spare_replicas import RedundancySaving
-from gxsim.analysis.edits.demand_growth import AddedDemand
-from gxsim.analysis.edits.replica_growth import ReplicaCap
 from gxsim.analysis.fit.outcomes import PendingPods
-from gxsim.analysis.placement.blocker_labels import list_blockers, resource_label, without_minor_shortages
-from gxsim.analysis.placement.reserves import ReserveCheck
-from gxsim.analysis.placement.unschedulable import INELIGIBLE_NODES
+from gxsim.analysis.fit.placement.blocker_labels import list_blockers, resource_label, without_minor_shortages
+from gxsim.analysis.fit.placement.reserves import ReserveCheck
+from gxsim.analysis.fit.placement.unschedulable import INELIGIBLE_NODES
+from gxsim.analysis.fixes.edits.demand_growth import AddedDemand
+from gxsim.analysis.fixes.edits.replica_growth import ReplicaCap
 from gxsim.kube.state.volume_nodes import describe_volume_topology, pinning_volumes
 from gxsim.model.k8s.fit_error import Constraint
 from gxsim.report.capacity.names import join_names

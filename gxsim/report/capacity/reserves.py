@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 
-from gxsim.analysis.placement.reserves import ReserveCheck, ReserveLevel
+from gxsim.analysis.fit.placement.reserves import ReserveCheck, ReserveLevel
 from gxsim.kube.state import CPU
 from gxsim.report.text.formatting import listed
 

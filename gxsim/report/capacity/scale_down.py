@@ -3,9 +3,9 @@
 from collections import Counter
 from collections.abc import Iterable, Iterator
 
-from gxsim.analysis.edits.rollout_tables import DriftedNodeRow
-from gxsim.analysis.placement.cost import CostRow
-from gxsim.analysis.placement.scale_down import SCALE_DOWN, ScaleDownRow
+from gxsim.analysis.fit.placement.cost import CostRow
+from gxsim.analysis.fit.placement.scale_down import SCALE_DOWN, ScaleDownRow
+from gxsim.analysis.fixes.edits.rollout_tables import DriftedNodeRow
 from gxsim.kube.node_pools.disruption import KeepCause, ScaleDownAction
 from gxsim.kube.node_pools.drift import DELETED
 from gxsim.model.base.table import Joined, Table

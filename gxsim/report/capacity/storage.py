@@ -3,9 +3,9 @@
 from collections import defaultdict
 from collections.abc import Iterator
 
-from gxsim.analysis.placement.storage_requests import StorageClassRow, StorageRequestRow
-from gxsim.analysis.placement.storage_supply import CEPH, LOCAL, LONGHORN
-from gxsim.analysis.placement.totals import CapacityTotals
+from gxsim.analysis.fit.placement.storage_requests import StorageClassRow, StorageRequestRow
+from gxsim.analysis.fit.placement.storage_supply import CEPH, LOCAL, LONGHORN
+from gxsim.analysis.fit.placement.totals import CapacityTotals
 from gxsim.report.common.unknown import UNKNOWN_CELL
 from gxsim.report.text.grid import Cell, Grid, Heading, keep_constant_columns, row
 from gxsim.report.text.table_drawing import draw_table

@@ -4,12 +4,12 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from gxsim.analysis.placement.blocker_labels import resource_label
-from gxsim.analysis.placement.devices import ACCELERATOR
-from gxsim.analysis.placement.grouping import DOWN_GROUP, NO_GROUP, PENDING_GROUP, Grouping, GroupKind
-from gxsim.analysis.placement.pool_table import PoolTotalsRow
-from gxsim.analysis.placement.resource_table import IDLE
-from gxsim.analysis.placement.totals import AMOUNT_UNITS, TOTALS, CapacityTotals, find_fullest_resource
+from gxsim.analysis.fit.placement.blocker_labels import resource_label
+from gxsim.analysis.fit.placement.devices import ACCELERATOR
+from gxsim.analysis.fit.placement.grouping import DOWN_GROUP, NO_GROUP, PENDING_GROUP, Grouping, GroupKind
+from gxsim.analysis.fit.placement.pool_table import PoolTotalsRow
+from gxsim.analysis.fit.placement.resource_table import IDLE
+from gxsim.analysis.fit.placement.totals import AMOUNT_UNITS, TOTALS, CapacityTotals, find_fullest_resource
 from gxsim.loader.nodes.prices import format_money
 from gxsim.model.base.notes import ABOUT_USAGE
 from gxsim.report.capacity.group_cells import (

@@ -5,12 +5,12 @@ from dataclasses import replace
 from itertools import groupby
 from typing import Any, NamedTuple
 
-from gxsim.analysis.placement.blocker_labels import resource_label
-from gxsim.analysis.placement.devices import ACCELERATOR
-from gxsim.analysis.placement.grouping import DOWN_GROUP, PENDING_GROUP, Grouping, GroupKind
-from gxsim.analysis.placement.resource_table import IDLE
-from gxsim.analysis.placement.totals import AMOUNT_UNITS, CapacityTotals, rank_absence
-from gxsim.analysis.placement.totals_change import KEYS, MOVES_BY_GROUP, SIDES, TOTALS_CHANGE, GroupMoveRow
+from gxsim.analysis.fit.placement.blocker_labels import resource_label
+from gxsim.analysis.fit.placement.devices import ACCELERATOR
+from gxsim.analysis.fit.placement.grouping import DOWN_GROUP, PENDING_GROUP, Grouping, GroupKind
+from gxsim.analysis.fit.placement.resource_table import IDLE
+from gxsim.analysis.fit.placement.totals import AMOUNT_UNITS, CapacityTotals, rank_absence
+from gxsim.analysis.fit.placement.totals_change import KEYS, MOVES_BY_GROUP, SIDES, TOTALS_CHANGE, GroupMoveRow
 from gxsim.model.base.table import Table
 from gxsim.report.capacity.group_cells import (
     MAX_NOTEBOOK_GROUPS,

@@ -4,9 +4,9 @@ from collections.abc import Sequence
 
 from matplotlib.axes import Axes
 
-from gxsim.analysis.placement.grouping import GroupKind
-from gxsim.analysis.placement.totals import CapacityTotals
-from gxsim.analysis.placement.totals_change import SIDES
+from gxsim.analysis.fit.placement.grouping import GroupKind
+from gxsim.analysis.fit.placement.totals import CapacityTotals
+from gxsim.analysis.fit.placement.totals_change import SIDES
 from gxsim.loader.nodes.prices import format_money
 from gxsim.report.capacity.group_cells import name_groups
 from gxsim.report.capacity.totals import Row, is_absent, list_absent_groups, list_groups, sum_rows

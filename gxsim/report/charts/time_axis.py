@@ -4,8 +4,8 @@ import math
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
-from gxsim.analysis.outage.impact import Impact
-from gxsim.analysis.scenario.result import Result
+from gxsim.analysis.failures.outage.impact import Impact
+from gxsim.analysis.questions.scenario.result import Result
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.report.text.formatting import DAY_S
 from gxsim.simulation.dependencies.error_series import ErrorSeries

@@ -2,9 +2,9 @@
 
 from collections.abc import Mapping
 
-from gxsim.analysis.advice.advice_tables import ADVICE
-from gxsim.analysis.outage.outages import QUORUM
-from gxsim.analysis.remediation.recovery_actions import RECOVERY_ACTIONS, RecoveryActionRow
+from gxsim.analysis.failures.outage.outages import QUORUM
+from gxsim.analysis.fixes.advice.advice_tables import ADVICE
+from gxsim.analysis.fixes.remediation.recovery_actions import RECOVERY_ACTIONS, RecoveryActionRow
 from gxsim.model.base.table import Table
 from gxsim.report.common.costly_details import omit_detail
 from gxsim.report.text.formatting import approximate_duration

@@ -5,11 +5,11 @@ from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 from pathlib import PurePath
 
+from gxsim.analysis.base.state.service_status import ServiceStatus
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.gaps.external_controllers import OPERATOR_REASON
 from gxsim.analysis.inputs.gap_needs import export_hint
+from gxsim.analysis.inputs.gaps.external_controllers import OPERATOR_REASON
 from gxsim.analysis.inputs.input_summary import InputSummary
-from gxsim.analysis.state.service_status import ServiceStatus
 from gxsim.model.base.notes import (
     ABOUT_DELAYS,
     ABOUT_PATHS,

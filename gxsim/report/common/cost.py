@@ -1,6 +1,6 @@
 """Describe how a change of nodes affects the monthly cost."""
 
-from gxsim.analysis.placement.cost import ADDED, AFTER, BEFORE, REMOVED, SETTLED, CostRow
+from gxsim.analysis.fit.placement.cost import ADDED, AFTER, BEFORE, REMOVED, SETTLED, CostRow
 from gxsim.loader.nodes.prices import format_money
 from gxsim.model.base.table import Table
 from gxsim.util.units import counted

@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 
-from gxsim.analysis.scenario.result import Result
+from gxsim.analysis.questions.scenario.result import Result
 from gxsim.kube.state.timeline import FaultEvent
 from gxsim.model.spec.fault import Fault, FaultSelector
 from gxsim.report.text.formatting import counted, duration, listed, plural, time_of_day

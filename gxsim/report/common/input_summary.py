@@ -4,9 +4,9 @@ from collections.abc import Collection, Iterable
 from dataclasses import asdict
 from typing import Any
 
+from gxsim.analysis.base.state.service_status import ServiceStatus
 from gxsim.analysis.inputs.gap_needs import export_hint
 from gxsim.analysis.inputs.input_summary import InputSummary
-from gxsim.analysis.state.service_status import ServiceStatus
 from gxsim.model.base.applied_change import AppliedChange
 from gxsim.model.base.notes import Note
 from gxsim.report.common.answer import Answer

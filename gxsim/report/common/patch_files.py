@@ -12,8 +12,8 @@ from typing import NamedTuple
 
 from gxsim.analysis.base.patch import Patch
 from gxsim.analysis.base.stage import MigrationStage
-from gxsim.analysis.edits.at_source import SourceChange
-from gxsim.analysis.targets.exception_entries import exception_fields
+from gxsim.analysis.failures.targets.exception_entries import exception_fields
+from gxsim.analysis.fixes.edits.at_source import SourceChange
 from gxsim.loader.files.reader import SUGGESTED_PATCH
 from gxsim.loader.render.checkout import find_checkout
 from gxsim.loader.write_back.editor import BareChart

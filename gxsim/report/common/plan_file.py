@@ -5,11 +5,11 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from gxsim.analysis.advice.plan_harm import TradeOff, describe_change
-from gxsim.analysis.advice.plan_steps import NamedStep
-from gxsim.analysis.advice.whole_plan import Standings, WholePlan
 from gxsim.analysis.base.fix_table import list_measured_objects
-from gxsim.analysis.edits.node_totals import list_node_totals
+from gxsim.analysis.fixes.advice.plan_harm import TradeOff, describe_change
+from gxsim.analysis.fixes.advice.plan_steps import NamedStep
+from gxsim.analysis.fixes.advice.whole_plan import Standings, WholePlan
+from gxsim.analysis.fixes.edits.node_totals import list_node_totals
 from gxsim.loader.case import Case
 from gxsim.loader.nodes.prices import format_money
 from gxsim.loader.write_back.yaml_text import dump_yaml

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import Any
 
-from gxsim.analysis.scenario.result import Result
+from gxsim.analysis.questions.scenario.result import Result
 from gxsim.model.base.table import Table
 from gxsim.report.text.formatting import duration, format_availability, listed
 from gxsim.report.text.grid import Cell, Grid, Heading, row

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
 from gxsim.analysis.base.fix_table import Fix
-from gxsim.analysis.targets.tiers import Tier
+from gxsim.analysis.failures.targets.tiers import Tier
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.report.common.block import Block
 from gxsim.report.text.formatting import listed, time_range
@@ -13,13 +13,13 @@ from gxsim.report.text.grid import Tone
 from gxsim.util.sentences import Sentence, capitalise, join_sentences
 
 if TYPE_CHECKING:  # the capacity commands do not load the simulator
-    from gxsim.analysis.outage.impact import Impact
-    from gxsim.analysis.outage.races import OrderShare
-    from gxsim.analysis.targets.applications import Application
-    from gxsim.analysis.targets.judge import Judgement
-    from gxsim.analysis.targets.mechanisms import Mechanism
-    from gxsim.analysis.targets.root_causes import RootCause
-    from gxsim.analysis.targets.stakes import Stake
+    from gxsim.analysis.failures.outage.impact import Impact
+    from gxsim.analysis.failures.outage.races import OrderShare
+    from gxsim.analysis.failures.targets.applications import Application
+    from gxsim.analysis.failures.targets.judge import Judgement
+    from gxsim.analysis.failures.targets.mechanisms import Mechanism
+    from gxsim.analysis.failures.targets.root_causes import RootCause
+    from gxsim.analysis.failures.targets.stakes import Stake
 
 MAX_TITLE_NAMES = 3
 MAX_SUBJECTS_WIDTH = 80

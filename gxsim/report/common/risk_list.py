@@ -8,14 +8,14 @@ from collections.abc import Hashable, Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from gxsim.analysis.base.fix_table import Label
-from gxsim.analysis.targets.tiers import MAX_BLOCKS, Tier, choose_leading
+from gxsim.analysis.failures.targets.tiers import MAX_BLOCKS, Tier, choose_leading
 from gxsim.report.common.risk import ERROR_LEVEL, MAX_TITLE_NAMES, Risk, choose_remark, split_risks
 from gxsim.report.text.formatting import time_range
 from gxsim.report.text.grid import Cell, Grid, Heading, Wrapping, drop_constant_columns, row
 from gxsim.report.text.name_lists import listed
 from gxsim.util.sentences import Option, Sentence, join_sentences
 from gxsim.util.units import counted
-lazy from gxsim.analysis.targets.importance import ImportanceClass
+lazy from gxsim.analysis.failures.targets.importance import ImportanceClass
 
 MAX_NAMES, MAX_GRAVE_NAMES = 7, 10  # in one list below the blocks
 OUTSIDE_PRODUCTION = "outside production"

@@ -2,9 +2,9 @@
 
 from collections.abc import Iterator, Mapping, Sequence
 
-from gxsim.analysis.advice.plan_steps import NamedStep
-from gxsim.analysis.advice.whole_plan import WholePlan
 from gxsim.analysis.base.change import format_options
+from gxsim.analysis.fixes.advice.plan_steps import NamedStep
+from gxsim.analysis.fixes.advice.whole_plan import WholePlan
 from gxsim.report.common.plan_file import describe_check, describe_left_out, describe_trade_offs, step_files
 from gxsim.report.text.markdown import escape_markdown
 from gxsim.util.output_record import PLAN

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable
 
-from gxsim.analysis.placement.blocker_labels import (
+from gxsim.analysis.fit.placement.blocker_labels import (
     constraint_label,
     list_blockers,
     resource_label,

@@ -7,17 +7,17 @@ from functools import partial
 from pathlib import PurePath
 from typing import NamedTuple
 
-from gxsim.analysis.advice.needs import list_dependency_needs
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.outage.effects import Effect
-from gxsim.analysis.outage.impact import Impact, is_route
-from gxsim.analysis.targets.applications import Application, without_users
-from gxsim.analysis.targets.assessment import APPLICATIONS, ApplicationOutcome, Assessment
-from gxsim.analysis.targets.exceptions import EXCEPTIONS, EXPIRED
-from gxsim.analysis.targets.judge import Judge, Judgement, Status
-from gxsim.analysis.targets.mechanisms import Mechanism
-from gxsim.analysis.targets.root_causes import RootCause, focus_on_victim
-from gxsim.analysis.targets.stakes import rank_applications
+from gxsim.analysis.failures.outage.effects import Effect
+from gxsim.analysis.failures.outage.impact import Impact, is_route
+from gxsim.analysis.failures.targets.applications import Application, without_users
+from gxsim.analysis.failures.targets.assessment import APPLICATIONS, ApplicationOutcome, Assessment
+from gxsim.analysis.failures.targets.exceptions import EXCEPTIONS, EXPIRED
+from gxsim.analysis.failures.targets.judge import Judge, Judgement, Status
+from gxsim.analysis.failures.targets.mechanisms import Mechanism
+from gxsim.analysis.failures.targets.root_causes import RootCause, focus_on_victim
+from gxsim.analysis.failures.targets.stakes import rank_applications
+from gxsim.analysis.fixes.advice.needs import list_dependency_needs
 from gxsim.loader.scenario.kinds import bundled_name
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.spec.suite import UNAVAILABLE, Disruption, is_target

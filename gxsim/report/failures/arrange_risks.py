@@ -5,9 +5,9 @@ from collections.abc import Hashable, Iterable, Sequence
 from dataclasses import replace
 
 from gxsim.analysis.base.fix_table import Fix, Label
-from gxsim.analysis.outage.effects import Effect
-from gxsim.analysis.outage.user_harms import DOWNTIME_CLASSES_S
-from gxsim.analysis.targets.risk_records import defer_repeats, has_like_victims
+from gxsim.analysis.failures.outage.effects import Effect
+from gxsim.analysis.failures.outage.user_harms import DOWNTIME_CLASSES_S
+from gxsim.analysis.failures.targets.risk_records import defer_repeats, has_like_victims
 from gxsim.report.common.risk import MAX_TITLE_NAMES, USERS_PREFIX, Risk, choose_remark, rank_risks
 from gxsim.report.failures.mechanisms import describe_mechanism
 from gxsim.report.text.formatting import listed, plural

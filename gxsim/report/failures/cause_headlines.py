@@ -5,12 +5,12 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
+from gxsim.analysis.failures.outage.user_harms import HarmKind, UserHarm, has_modelled_outage
+from gxsim.analysis.failures.targets.assessment import Assessment
+from gxsim.analysis.failures.targets.root_causes import Harm, RootCause
+from gxsim.analysis.failures.targets.stakes import Urgency
+from gxsim.analysis.inputs.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.inputs.input_summary import InputSummary
-from gxsim.analysis.outage.user_harms import HarmKind, UserHarm, has_modelled_outage
-from gxsim.analysis.targets.assessment import Assessment
-from gxsim.analysis.targets.root_causes import Harm, RootCause
-from gxsim.analysis.targets.stakes import Urgency
 from gxsim.model.spec.suite import Disruption
 from gxsim.report.common.risk import Risk
 from gxsim.report.common.short_node_names import name_node

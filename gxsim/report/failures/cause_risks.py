@@ -5,15 +5,15 @@ from collections.abc import Iterator
 from dataclasses import replace
 from functools import cached_property
 
-from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
+from gxsim.analysis.failures.outage.effects import Effect, Overloaded
+from gxsim.analysis.failures.targets.assessment import Assessment
+from gxsim.analysis.failures.targets.judge import Judge, Judgement, Status
+from gxsim.analysis.failures.targets.mechanisms import Mechanism
+from gxsim.analysis.failures.targets.risk_records import RiskRecord, record_cause
+from gxsim.analysis.failures.targets.root_causes import Harm, RootCause
+from gxsim.analysis.fit.placement.restarts import workload_key
+from gxsim.analysis.inputs.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.inputs.input_summary import InputSummary
-from gxsim.analysis.outage.effects import Effect, Overloaded
-from gxsim.analysis.placement.restarts import workload_key
-from gxsim.analysis.targets.assessment import Assessment
-from gxsim.analysis.targets.judge import Judge, Judgement, Status
-from gxsim.analysis.targets.mechanisms import Mechanism
-from gxsim.analysis.targets.risk_records import RiskRecord, record_cause
-from gxsim.analysis.targets.root_causes import Harm, RootCause
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.spec.suite import UNAVAILABLE, Disruption
 from gxsim.report.common.risk import Risk

@@ -2,10 +2,10 @@
 
 from collections.abc import Iterable, Iterator
 
-from gxsim.analysis.outage.damage import Damage
-from gxsim.analysis.outage.effects import Effect, FailedConnections
-from gxsim.analysis.outage.impact import Impact
-from gxsim.analysis.outage.user_harms import MIN_WHOLE_SHARE
+from gxsim.analysis.failures.outage.damage import Damage
+from gxsim.analysis.failures.outage.effects import Effect, FailedConnections
+from gxsim.analysis.failures.outage.impact import Impact
+from gxsim.analysis.failures.outage.user_harms import MIN_WHOLE_SHARE
 from gxsim.model.k8s.names import name_in
 from gxsim.report.text.formatting import approximate_duration, listed
 from gxsim.simulation.dependencies.graph import ENTRY

@@ -3,8 +3,8 @@
 import math
 from collections.abc import Iterator, Sequence
 
-from gxsim.analysis.outage.effects import StoreLoss
-from gxsim.analysis.outage.impact import Impact
+from gxsim.analysis.failures.outage.effects import StoreLoss
+from gxsim.analysis.failures.outage.impact import Impact
 from gxsim.model.k8s.names import name_in
 from gxsim.report.common.answer import Detail
 from gxsim.report.text.formatting import duration, listed, plural

@@ -4,10 +4,10 @@ from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
-from gxsim.analysis.outage.effects import Effect
-from gxsim.analysis.outage.impact import HOST, Impact, is_route
-from gxsim.analysis.targets.judge import Judge, Judgement
-from gxsim.analysis.targets.root_causes import Consequence
+from gxsim.analysis.failures.outage.effects import Effect
+from gxsim.analysis.failures.outage.impact import HOST, Impact, is_route
+from gxsim.analysis.failures.targets.judge import Judge, Judgement
+from gxsim.analysis.failures.targets.root_causes import Consequence
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.report.failures.impacts import TITLES, entry_point_name
 from gxsim.report.text.formatting import approximate_duration, counted, plural

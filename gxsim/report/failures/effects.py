@@ -8,9 +8,9 @@ import math
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 
-from gxsim.analysis.outage import effects
-from gxsim.analysis.outage.effects import Effect
-from gxsim.analysis.outage.impact import Impact, is_route
+from gxsim.analysis.failures.outage import effects
+from gxsim.analysis.failures.outage.effects import Effect
+from gxsim.analysis.failures.outage.impact import Impact, is_route
 from gxsim.report.failures.connection_errors import describe_share
 from gxsim.report.failures.data_recovery import describe_workload_loss, loses_recent_writes
 from gxsim.report.failures.impacts import OTHER_RUN_TEXTS

@@ -2,12 +2,12 @@
 
 from collections.abc import Iterable, Iterator, Sequence
 
-from gxsim.analysis.advice.risk_fixes import NODE_POOLS, OTHER_ORDERS, PENDING_PODS
 from gxsim.analysis.base.fix_table import Fix, select_fixes
-from gxsim.analysis.outage.impact import Impact
-from gxsim.analysis.outage.races import Outcome, RaceRow, race_objects
-from gxsim.analysis.placement.blocker_labels import describe_blockers
-from gxsim.analysis.remediation.causes import find_fit_error
+from gxsim.analysis.failures.outage.impact import Impact
+from gxsim.analysis.failures.outage.races import Outcome, RaceRow, race_objects
+from gxsim.analysis.fit.placement.blocker_labels import describe_blockers
+from gxsim.analysis.fixes.advice.risk_fixes import NODE_POOLS, OTHER_ORDERS, PENDING_PODS
+from gxsim.analysis.fixes.remediation.causes import find_fit_error
 from gxsim.model.base.table import Table
 from gxsim.report.common.block import Block
 from gxsim.report.failures.races import ORDER_MATTERS

@@ -3,12 +3,12 @@
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 
-from gxsim.analysis.outage.impact import Impact, is_route
-from gxsim.analysis.outage.roles import affects_only_reads
-from gxsim.analysis.targets.event_risks import EventRecords
-from gxsim.analysis.targets.judge import Status
-from gxsim.analysis.targets.mechanisms import find_protected_workload
-from gxsim.analysis.targets.risk_records import RiskRecord
+from gxsim.analysis.failures.outage.impact import Impact, is_route
+from gxsim.analysis.failures.outage.roles import affects_only_reads
+from gxsim.analysis.failures.targets.event_risks import EventRecords
+from gxsim.analysis.failures.targets.judge import Status
+from gxsim.analysis.failures.targets.mechanisms import find_protected_workload
+from gxsim.analysis.failures.targets.risk_records import RiskRecord
 from gxsim.report.common.risk import Risk
 from gxsim.report.failures.cause_risks import describe_target, with_status
 from gxsim.report.failures.impact_rows import ImpactRow

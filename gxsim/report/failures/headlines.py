@@ -5,13 +5,13 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
+from gxsim.analysis.failures.outage.effects import Effect, FailedRequests
+from gxsim.analysis.failures.outage.impact import Impact
+from gxsim.analysis.failures.outage.user_harms import HarmKind, UserHarm, find_user_harms, has_modelled_outage
+from gxsim.analysis.failures.targets.applications import Application
+from gxsim.analysis.failures.targets.judge import Judge
+from gxsim.analysis.failures.targets.stakes import BRIEF_S
 from gxsim.analysis.inputs.input_summary import InputSummary
-from gxsim.analysis.outage.effects import Effect, FailedRequests
-from gxsim.analysis.outage.impact import Impact
-from gxsim.analysis.outage.user_harms import HarmKind, UserHarm, find_user_harms, has_modelled_outage
-from gxsim.analysis.targets.applications import Application
-from gxsim.analysis.targets.judge import Judge
-from gxsim.analysis.targets.stakes import BRIEF_S
 from gxsim.report.capacity.names import MAX_TWO_LINES, first_that_fits
 from gxsim.report.common.risk import Risk, describe_shares
 from gxsim.report.failures.dependants import describe_hosts, name_object

@@ -6,10 +6,10 @@ A command adds only what it alone knows, such as when the outage of a drain ends
 from dataclasses import dataclass, replace
 
 from gxsim.analysis.base.verdict import Verdict
+from gxsim.analysis.failures.outage.effects import DeniedLink, Effect
+from gxsim.analysis.failures.outage.impact import Impact, is_route
+from gxsim.analysis.failures.targets.mechanisms import Mechanism
 from gxsim.analysis.inputs.input_summary import InputSummary
-from gxsim.analysis.outage.effects import DeniedLink, Effect
-from gxsim.analysis.outage.impact import Impact, is_route
-from gxsim.analysis.targets.mechanisms import Mechanism
 from gxsim.report.common.answer import verdict_tone
 from gxsim.report.failures.effects import describe_effect
 from gxsim.report.failures.impacts import dependency_name, full_title

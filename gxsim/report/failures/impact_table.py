@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable
 
-from gxsim.analysis.outage.impact import IMPACTS
+from gxsim.analysis.failures.outage.impact import IMPACTS
 from gxsim.report.failures.impact_rows import ImpactRow
 from gxsim.report.text.grid import Cell, Grid, Heading, Wrapping, row
 from gxsim.report.text.short_names import MAX_ROW_NAMES, list_whole_names

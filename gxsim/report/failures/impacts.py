@@ -3,7 +3,7 @@
 from collections import Counter
 from collections.abc import Iterable, Sequence
 
-from gxsim.analysis.outage.impact import HOST, Impact, is_route
+from gxsim.analysis.failures.outage.impact import HOST, Impact, is_route
 from gxsim.kube.state import ClusterState
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.names import name_in

@@ -1,7 +1,7 @@
 """Word the recovery targets that are met only by luck."""
 
-from gxsim.analysis.targets.assessment import Assessment
-from gxsim.analysis.targets.luck import Luck
+from gxsim.analysis.failures.targets.assessment import Assessment
+from gxsim.analysis.failures.targets.luck import Luck
 from gxsim.model.spec.suite import Disruption
 from gxsim.report.text.formatting import approximate_duration, listed, plural
 

@@ -7,15 +7,15 @@ reason without an entry is worded by its own template.
 import re
 from collections.abc import Hashable, Sequence
 
-from gxsim.analysis.placement.blocker_labels import (
+from gxsim.analysis.base.runs.preemption import Preemptor
+from gxsim.analysis.failures.targets.mechanisms import Mechanism, split_reason
+from gxsim.analysis.fit.placement.blocker_labels import (
     CONSTRAINT_LABELS,
     constraint_label,
     find_decisive_blockers,
     list_blockers,
     resource_label,
 )
-from gxsim.analysis.runs.preemption import Preemptor
-from gxsim.analysis.targets.mechanisms import Mechanism, split_reason
 from gxsim.model.k8s.fit_error import Constraint, FitError
 from gxsim.report.failures.effects import describe_effect
 from gxsim.report.text.formatting import approximate_duration, listed

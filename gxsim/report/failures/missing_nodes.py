@@ -1,6 +1,6 @@
 """Say that a snapshot has no Nodes, which leaves all downtimes unknown, and how to get them."""
 
-from gxsim.analysis.advice.needs import are_nodes_forbidden, build_node_need
+from gxsim.analysis.fixes.advice.needs import are_nodes_forbidden, build_node_need
 from gxsim.analysis.inputs.input_summary import InputSummary
 from gxsim.report.common.answer import Answer
 from gxsim.report.common.block import Block

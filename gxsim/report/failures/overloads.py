@@ -4,10 +4,10 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from gxsim.analysis.base.assumed_load import Assumption
 from gxsim.analysis.base.verdict import Verdict
+from gxsim.analysis.failures.outage.effects import Effect, Overloaded
+from gxsim.analysis.failures.outage.impact import Impact, is_route
+from gxsim.analysis.failures.outage.user_harms import list_entry_points
 from gxsim.analysis.inputs.input_summary import InputSummary
-from gxsim.analysis.outage.effects import Effect, Overloaded
-from gxsim.analysis.outage.impact import Impact, is_route
-from gxsim.analysis.outage.user_harms import list_entry_points
 from gxsim.model.k8s.metrics import LoadFactors
 from gxsim.report.common.assumed import mark_assumed
 from gxsim.report.failures.impacts import describe_entry_points

@@ -4,12 +4,18 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Iterator
 
 from gxsim.analysis.base.fix_table import Fix
-from gxsim.analysis.placement.cost import summarise_cost
-from gxsim.analysis.remediation.changes import format_changes
-from gxsim.analysis.remediation.fixes import IMAGE_CONDITION, ZONE_CONDITION
-from gxsim.analysis.remediation.plan import TOLERATION_CAVEAT, OwnerPlan, PatchPlan, WorkloadFixes, split_minor_steps
-from gxsim.analysis.remediation.remedy import Remedy
-from gxsim.analysis.remediation.second_replica import CONFIRM_FLAG, STATELESS_CONDITION
+from gxsim.analysis.fit.placement.cost import summarise_cost
+from gxsim.analysis.fixes.remediation.changes import format_changes
+from gxsim.analysis.fixes.remediation.fixes import IMAGE_CONDITION, ZONE_CONDITION
+from gxsim.analysis.fixes.remediation.plan import (
+    TOLERATION_CAVEAT,
+    OwnerPlan,
+    PatchPlan,
+    WorkloadFixes,
+    split_minor_steps,
+)
+from gxsim.analysis.fixes.remediation.remedy import Remedy
+from gxsim.analysis.fixes.remediation.second_replica import CONFIRM_FLAG, STATELESS_CONDITION
 from gxsim.loader.nodes.prices import format_money
 from gxsim.model.k8s.names import name_in
 from gxsim.model.k8s.node_names import shorten_node_names

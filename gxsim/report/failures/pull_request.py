@@ -3,14 +3,14 @@
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
 
-from gxsim.analysis.advice.patch_plan import WrittenFixes
-from gxsim.analysis.advice.plan_steps import NamedStep
 from gxsim.analysis.base.change import WITH
 from gxsim.analysis.base.fix_table import Fix
 from gxsim.analysis.base.step_names import name_supply
-from gxsim.analysis.edits.at_source import SourceChange, WorkloadEdit
-from gxsim.analysis.remediation.fixes import parse_fixes
-from gxsim.analysis.remediation.plan import OwnerPlan, PatchPlan, WorkloadFixes, split_by_owner
+from gxsim.analysis.fixes.advice.patch_plan import WrittenFixes
+from gxsim.analysis.fixes.advice.plan_steps import NamedStep
+from gxsim.analysis.fixes.edits.at_source import SourceChange, WorkloadEdit
+from gxsim.analysis.fixes.remediation.fixes import parse_fixes
+from gxsim.analysis.fixes.remediation.plan import OwnerPlan, PatchPlan, WorkloadFixes, split_by_owner
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.report.common.patch_files import patch_files, source_files
 from gxsim.report.common.plan_file import (

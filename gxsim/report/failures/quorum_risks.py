@@ -2,8 +2,8 @@
 
 from collections.abc import Iterable, Sequence
 
-from gxsim.analysis.outage.effects import CriticalDomain
-from gxsim.analysis.outage.impact import Impact
+from gxsim.analysis.failures.outage.effects import CriticalDomain
+from gxsim.analysis.failures.outage.impact import Impact
 from gxsim.report.text.formatting import counted, listed
 
 MAX_NAMED_DOMAINS = 2

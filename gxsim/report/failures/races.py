@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 
-from gxsim.analysis.outage.races import POD_OUTCOMES, SERVICE_OUTCOMES, Outcome, RaceRow, race_objects
+from gxsim.analysis.failures.outage.races import POD_OUTCOMES, SERVICE_OUTCOMES, Outcome, RaceRow, race_objects
 from gxsim.model.base.table import Table
 from gxsim.report.capacity.names import join_names
 from gxsim.report.common.answer import Essential

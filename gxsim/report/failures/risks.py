@@ -3,14 +3,19 @@
 import re
 from collections.abc import Sequence
 
-from gxsim.analysis.outage.impact import HOST, Impact
-from gxsim.analysis.outage.user_harms import find_population_share
-from gxsim.analysis.targets.applications import ALL_USERS, CONTROL_PLANE_APPLICATION, DNS_APPLICATION, ApplicationKind
-from gxsim.analysis.targets.judge import Judge, Judgement
-from gxsim.analysis.targets.mechanisms import Mechanism
-from gxsim.analysis.targets.risk_records import RiskRecord
-from gxsim.analysis.targets.risk_records import list_keys as list_keys
-from gxsim.analysis.targets.root_causes import Consequence, find_workload
+from gxsim.analysis.failures.outage.impact import HOST, Impact
+from gxsim.analysis.failures.outage.user_harms import find_population_share
+from gxsim.analysis.failures.targets.applications import (
+    ALL_USERS,
+    CONTROL_PLANE_APPLICATION,
+    DNS_APPLICATION,
+    ApplicationKind,
+)
+from gxsim.analysis.failures.targets.judge import Judge, Judgement
+from gxsim.analysis.failures.targets.mechanisms import Mechanism
+from gxsim.analysis.failures.targets.risk_records import RiskRecord
+from gxsim.analysis.failures.targets.risk_records import list_keys as list_keys
+from gxsim.analysis.failures.targets.root_causes import Consequence, find_workload
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.report.common.risk import USERS_PREFIX, Risk
 from gxsim.report.failures.dependants import VERBS, choose_verbs, name_affected, name_dependants

@@ -4,7 +4,7 @@ import shlex
 from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 
-from gxsim.analysis.remediation.plan import PlannedSetting
+from gxsim.analysis.fixes.remediation.plan import PlannedSetting
 from gxsim.loader.write_back.yaml_text import dump_yaml
 from gxsim.report.common.locations import describe_location
 from gxsim.report.common.patch_files import format_suggestion, safe_stem

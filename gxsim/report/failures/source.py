@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from itertools import product
 from pathlib import Path
 
-from gxsim.analysis.edits.at_source import SourceChange
+from gxsim.analysis.fixes.edits.at_source import SourceChange
 from gxsim.loader.write_back.editor import BareChart, Place
 from gxsim.report.common.patch_files import diff_roots, git_apply_options, repository_of, values_file
 from gxsim.report.text.formatting import listed

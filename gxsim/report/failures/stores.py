@@ -3,12 +3,12 @@
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
-from gxsim.analysis.advice.needs import group_store_needs, list_open_failovers
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.outage.effects import FailoverDoubt, OpenQuestion, Pauses
-from gxsim.analysis.outage.impact import Impact
-from gxsim.analysis.outage.quorum_loss import find_stores_without_quorum
-from gxsim.analysis.targets.assessment import Assessment
+from gxsim.analysis.failures.outage.effects import FailoverDoubt, OpenQuestion, Pauses
+from gxsim.analysis.failures.outage.impact import Impact
+from gxsim.analysis.failures.outage.quorum_loss import find_stores_without_quorum
+from gxsim.analysis.failures.targets.assessment import Assessment
+from gxsim.analysis.fixes.advice.needs import group_store_needs, list_open_failovers
 from gxsim.model.catalogue.store_rules import Form
 from gxsim.model.catalogue.store_settings import OPERATOR_SYNC_STANDBYS, PARITY
 from gxsim.model.spec.suite import Disruption

@@ -2,11 +2,11 @@
 
 from collections.abc import Iterator, Sequence
 
-from gxsim.analysis.advice.needs import group_start_needs
 from gxsim.analysis.base.fix_table import Label
-from gxsim.analysis.targets.assessment import Assessment
-from gxsim.analysis.targets.judge import Judgement, Status
-from gxsim.analysis.targets.unknown_starts import UnknownStart
+from gxsim.analysis.failures.targets.assessment import Assessment
+from gxsim.analysis.failures.targets.judge import Judgement, Status
+from gxsim.analysis.failures.targets.unknown_starts import UnknownStart
+from gxsim.analysis.fixes.advice.needs import group_start_needs
 from gxsim.report.common.answer import Essential
 from gxsim.report.common.block import Block
 from gxsim.report.common.risk import Risk

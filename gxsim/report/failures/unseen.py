@@ -3,12 +3,12 @@
 from collections.abc import Collection
 from dataclasses import replace
 
-from gxsim.analysis.advice.needs import group_unseen_needs, list_backend_needs, list_undecided, without_unseen
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.gaps.unseen_workloads import UnseenWorkload
-from gxsim.analysis.targets.applications import without_users
-from gxsim.analysis.targets.assessment import Assessment
-from gxsim.analysis.targets.judge import Status
+from gxsim.analysis.failures.targets.applications import without_users
+from gxsim.analysis.failures.targets.assessment import Assessment
+from gxsim.analysis.failures.targets.judge import Status
+from gxsim.analysis.fixes.advice.needs import group_unseen_needs, list_backend_needs, list_undecided, without_unseen
+from gxsim.analysis.inputs.gaps.unseen_workloads import UnseenWorkload
 from gxsim.model.base.notes import GapReason
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.report.common.answer import Answer

@@ -5,10 +5,10 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from gxsim.analysis.base.assumed_load import Assumption
+from gxsim.analysis.failures.outage.effects import Effect, FailedConnections
+from gxsim.analysis.failures.outage.impact import Impact, worst_verdict
+from gxsim.analysis.failures.outage.user_harms import MIN_WHOLE_SHARE, HarmKind, UserHarm, longest_downtime_s
 from gxsim.analysis.inputs.input_summary import InputSummary
-from gxsim.analysis.outage.effects import Effect, FailedConnections
-from gxsim.analysis.outage.impact import Impact, worst_verdict
-from gxsim.analysis.outage.user_harms import MIN_WHOLE_SHARE, HarmKind, UserHarm, longest_downtime_s
 from gxsim.model.k8s.names import name_in
 from gxsim.report.capacity.names import first_that_fits
 from gxsim.report.common.assumed import assumed_caveats, mark_assumed

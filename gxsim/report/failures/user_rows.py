@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
-from gxsim.analysis.outage.impact import HOST, Impact
+from gxsim.analysis.failures.outage.impact import HOST, Impact
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.report.failures.impacts import TITLES, full_title
 from gxsim.simulation.dependencies.error_series import ErrorSeries

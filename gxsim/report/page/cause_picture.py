@@ -10,13 +10,13 @@ from functools import partial
 from typing import NamedTuple
 
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
-from gxsim.analysis.outage.impact import is_route
-from gxsim.analysis.targets.applications import ApplicationKind
-from gxsim.analysis.targets.assessment import Assessment
-from gxsim.analysis.targets.judge import Judgement, Status
-from gxsim.analysis.targets.root_causes import Consequence, Harm, RootCause
-from gxsim.analysis.targets.stakes import rank_causes
+from gxsim.analysis.failures.outage.impact import is_route
+from gxsim.analysis.failures.targets.applications import ApplicationKind
+from gxsim.analysis.failures.targets.assessment import Assessment
+from gxsim.analysis.failures.targets.judge import Judgement, Status
+from gxsim.analysis.failures.targets.root_causes import Consequence, Harm, RootCause
+from gxsim.analysis.failures.targets.stakes import rank_causes
+from gxsim.analysis.inputs.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.model.spec.suite import UNAVAILABLE, Disruption
 from gxsim.report.common.short_node_names import shorten_nodes
 from gxsim.report.failures.applications import describe_harm, describe_root_cause

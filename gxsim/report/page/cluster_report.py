@@ -6,10 +6,10 @@ from functools import partial
 from typing import Any, NamedTuple
 
 from gxsim.analysis.base.fix_table import Fix
-from gxsim.analysis.targets.applications import Application
-from gxsim.analysis.targets.assessment import Assessment
-from gxsim.analysis.targets.root_causes import Harm, RootCause
-from gxsim.analysis.targets.stakes import rank_causes
+from gxsim.analysis.failures.targets.applications import Application
+from gxsim.analysis.failures.targets.assessment import Assessment
+from gxsim.analysis.failures.targets.root_causes import Harm, RootCause
+from gxsim.analysis.failures.targets.stakes import rank_causes
 from gxsim.model.base.table import Table
 from gxsim.report.capacity.node_contents import UNUSABLE, NodeContents, collect_contents
 from gxsim.report.common import document

@@ -2,8 +2,8 @@
 
 from collections.abc import Iterable
 
-from gxsim.analysis.targets.applications import Application, ApplicationKind
-from gxsim.analysis.targets.judge import Judgement
+from gxsim.analysis.failures.targets.applications import Application, ApplicationKind
+from gxsim.analysis.failures.targets.judge import Judgement
 from gxsim.model.spec.model import Model
 from gxsim.simulation.dependencies.graph import CHANNEL, PATH
 from gxsim.simulation.results.scope import map_part_namespaces

@@ -4,8 +4,8 @@ import math
 from collections.abc import Iterable
 from functools import partial
 
-from gxsim.analysis.scenario.result import Result
-from gxsim.analysis.scenario.traffic_problems import Tables, format_rate
+from gxsim.analysis.questions.scenario.result import Result
+from gxsim.analysis.questions.scenario.traffic_problems import Tables, format_rate
 from gxsim.fabric.backlog import IDLE, STALLED
 from gxsim.fabric.capacity_tables import LEDGER_LIMIT, StageCapacityRow
 from gxsim.fabric.inputs import LEDGER_INPUTS

@@ -3,7 +3,7 @@
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 
-from gxsim.analysis.placement.refusal_fixes import list_decisive_refusals
+from gxsim.analysis.fit.placement.refusal_fixes import list_decisive_refusals
 from gxsim.loader.nodes.prices import HOURS_PER_MONTH, format_money
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.names import name_in

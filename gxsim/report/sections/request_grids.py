@@ -6,7 +6,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from functools import partial
 
-from gxsim.analysis.scenario.traffic_problems import Problem, Tables, all_users, format_rate, step_name
+from gxsim.analysis.questions.scenario.traffic_problems import Problem, Tables, all_users, format_rate, step_name
 from gxsim.model.base.table import Table
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.users import Population

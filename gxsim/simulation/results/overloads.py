@@ -1,6 +1,6 @@
 """Describe an overload: the exhausted resource, the duration, and the obstacles to recovery.
 
-``analysis.utilisation`` finds them.
+``analysis.fit.utilisation`` finds them.
 """
 
 from collections.abc import Iterable

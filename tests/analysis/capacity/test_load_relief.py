@@ -4,8 +4,8 @@ import pytest
 
 from gxsim.analysis.capacity.load.load_placement import LoadPlacer
 from gxsim.analysis.capacity.load_relief import find_crowded_pods
-from gxsim.analysis.edits.load import LoadScope
-from gxsim.analysis.placement.place import place_case
+from gxsim.analysis.fit.placement.place import place_case
+from gxsim.analysis.fixes.edits.load import LoadScope
 from tests.support import builders as b
 from tests.support.cases.load import load_cluster, web
 

@@ -3,8 +3,8 @@
 import pytest
 
 import gxsim
-from gxsim.analysis.buying.offers import build_offers
 from gxsim.analysis.capacity.pool_response import let_pools_respond
+from gxsim.analysis.fit.buying.offers import build_offers
 from gxsim.analysis.fit.checker import find_shortage_after
 from tests.support import builders as b
 from tests.support import node_pools as pools

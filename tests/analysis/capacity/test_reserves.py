@@ -5,7 +5,7 @@ import pytest
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.capacity.reserves import RemovalGuard, Reserves
-from gxsim.analysis.targets.suite import resolve_suite
+from gxsim.analysis.failures.targets.suite import resolve_suite
 from gxsim.commands.report.render import render
 from tests.support import builders as b
 

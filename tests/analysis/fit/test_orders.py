@@ -3,8 +3,8 @@
 import pytest
 
 import gxsim
+from gxsim.analysis.base.runs.runner import SimulationStart
 from gxsim.analysis.fit import orders
-from gxsim.analysis.runs.runner import SimulationStart
 from tests.support import builders as k8s
 from tests.support.node_pools import app, karpenter_node, node_pool
 

@@ -7,12 +7,12 @@ from pathlib import Path
 import pytest
 
 import gxsim
+from gxsim.analysis.base.runs.failures import BEGIN_S
+from gxsim.analysis.base.runs.runner import CompletedRun, RunSpec, SimulationStart, node_stop_fault, simulate_failures
+from gxsim.analysis.base.state.pdb_eviction import eviction_blocker
 from gxsim.analysis.fit.displaced_pods import NodeDisruption, rescheduling_blocker
 from gxsim.analysis.fit.engines.precheck import ReschedulePrecheck
 from gxsim.analysis.fit.engines.reschedule import simulate_rescheduling
-from gxsim.analysis.runs.failures import BEGIN_S
-from gxsim.analysis.runs.runner import CompletedRun, RunSpec, SimulationStart, node_stop_fault, simulate_failures
-from gxsim.analysis.state.pdb_eviction import eviction_blocker
 from gxsim.commands.failures.availability.capacity_conflicts import CapacityConflicts
 from gxsim.commands.failures.availability.rates import resolve_rates
 from gxsim.commands.failures.availability.structure import build_fault_tree

@@ -12,14 +12,14 @@ import numpy as np
 import pytest
 
 import gxsim
-from gxsim.analysis.buying.trial_nodes import add_node, add_nodes, create_pods
-from gxsim.analysis.edits.demand_growth import DemandGrowth
+from gxsim.analysis.fit.buying.trial_nodes import add_node, add_nodes, create_pods
 from gxsim.analysis.fit.checker import FitChecker
 from gxsim.analysis.fit.displaced_pods import NodeDisruption, list_displaced_pods
 from gxsim.analysis.fit.engines.reschedule import simulate_rescheduling
 from gxsim.analysis.fit.engines.trial import TrialScheduler
 from gxsim.analysis.fit.placer import PodPlacer
 from gxsim.analysis.fit.sampling import FailureTolerance, enumerate_failures
+from gxsim.analysis.fixes.edits.demand_growth import DemandGrowth
 from gxsim.commands.capacity.forecast.plan.cluster import PlannedCluster
 from gxsim.kube.scheduler import Framework, place
 from gxsim.loader.nodes.cloned_nodes import new_node_like

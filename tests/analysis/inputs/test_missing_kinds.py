@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 import gxsim
-from gxsim.analysis.drain.drain import drain
+from gxsim.analysis.fit.placement.place import place
 from gxsim.analysis.inputs.case import resolve_case
 from gxsim.analysis.inputs.missing_kinds import (
     MISSING_CRON_JOBS,
@@ -17,8 +17,8 @@ from gxsim.analysis.inputs.missing_kinds import (
     MISSING_PDBS,
     MISSING_SERVICES,
 )
-from gxsim.analysis.placement.place import place
-from gxsim.analysis.scenario.simulate import simulate
+from gxsim.analysis.questions.drain.drain import drain
+from gxsim.analysis.questions.scenario.simulate import simulate
 from gxsim.commands.capacity.explain.explain import explain
 from gxsim.commands.capacity.headroom.headroom import headroom
 from gxsim.commands.changes.whatif.whatif import whatif

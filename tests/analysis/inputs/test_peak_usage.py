@@ -4,13 +4,13 @@ import numpy as np
 import pytest
 
 import gxsim
+from gxsim.analysis.base.runs.runner import SimulationStart
 from gxsim.analysis.base.verdict import Verdict
+from gxsim.analysis.failures.outage.effects import Effect
+from gxsim.analysis.fit.utilisation.meter import LoadMeter, find_ready_pods
 from gxsim.analysis.inputs.replay_case import prepare_replay
-from gxsim.analysis.outage.effects import Effect
-from gxsim.analysis.runs.runner import SimulationStart
-from gxsim.analysis.scenario.replay import replay
-from gxsim.analysis.scenario.simulate import LazyRun
-from gxsim.analysis.utilisation.meter import LoadMeter, find_ready_pods
+from gxsim.analysis.questions.scenario.replay import replay
+from gxsim.analysis.questions.scenario.simulate import LazyRun
 from gxsim.model.k8s.metrics import MemoryHistory, MetricSeries
 from gxsim.simulation.results.events import memory_events
 from tests.support.builders import container, hpa, node, running, snapshot, workload, write_list, write_text

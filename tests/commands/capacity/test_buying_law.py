@@ -12,7 +12,7 @@ import pytest
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.capacity.sizing.mix_search import _CaseExpansion
-from gxsim.analysis.remediation.remedy import Remedy
+from gxsim.analysis.fixes.remediation.remedy import Remedy
 from gxsim.commands.capacity.forecast.plan.steps import StepKind
 from gxsim.commands.report.render import render
 from tests.support import builders as b

@@ -3,10 +3,10 @@
 import pytest
 
 import gxsim
-from gxsim.analysis.advice.candidate import read_measure
 from gxsim.analysis.base.fix_table import Label, list_fixes
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.edits.revisions import apply_changes
+from gxsim.analysis.fixes.advice.candidate import read_measure
+from gxsim.analysis.fixes.edits.revisions import apply_changes
 from gxsim.commands.report.render import render
 from tests.support import builders as b
 from tests.support.answers import next_words, screen, unwrapped

@@ -9,8 +9,8 @@ from typer.testing import CliRunner
 import gxsim
 from gxsim import cli
 from gxsim.analysis.base.fix_table import list_fixes
-from gxsim.analysis.outage.damage import TWO_NODES, EvaluationMethod
-from gxsim.analysis.runs.work_budget import WorkBudget
+from gxsim.analysis.base.runs.work_budget import WorkBudget
+from gxsim.analysis.failures.outage.damage import TWO_NODES, EvaluationMethod
 from gxsim.commands.failures.survive.report.table import coverage_caveats
 from gxsim.commands.failures.survive.result import Survival
 from tests.support import builders as b
@@ -45,7 +45,7 @@ def test_pairs_wait_until_single_failures_need_no_fix(tmp_path, nodes, brief, pa
 
 @pytest.mark.parametrize(("max_blocks", "advise", "is_sized"), [(0, None, False), (1, None, True), (0, True, True)])
 def test_no_nodes_are_sized_for_a_full_screen(tmp_path, monkeypatch, max_blocks, advise, is_sized):
-    monkeypatch.setattr("gxsim.analysis.advice.risk_fixes.MAX_BLOCKS", max_blocks)
+    monkeypatch.setattr("gxsim.analysis.fixes.advice.risk_fixes.MAX_BLOCKS", max_blocks)
     sized = []
     monkeypatch.setattr(Survival, "propose_for_pending", lambda result: sized.append(result))
     result = gxsim.survive(load(tmp_path, *app("web", "a")), sizes=1, score=False, advise=advise)
@@ -57,8 +57,8 @@ def test_no_nodes_are_sized_for_a_full_screen(tmp_path, monkeypatch, max_blocks,
 def test_costly_races_are_skipped_after_a_certain_outage(
     tmp_path, monkeypatch, few_scheduling_orders, brief, work, is_compared
 ):
-    monkeypatch.setattr("gxsim.analysis.runs.order_search.BRIEF_WORK", work)
-    monkeypatch.setattr("gxsim.analysis.runs.order_search.ORDERS_WORK", 60)  # one further run, but not both
+    monkeypatch.setattr("gxsim.analysis.base.runs.order_search.BRIEF_WORK", work)
+    monkeypatch.setattr("gxsim.analysis.base.runs.order_search.ORDERS_WORK", 60)  # one further run, but not both
     case = load(tmp_path, *app("web", "a", "1500m"), *app("api", "a", "1600m"))
     result = gxsim.lose(case, "a", advise=False, brief=brief)
     assert result.is_outage

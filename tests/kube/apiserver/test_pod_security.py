@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 import gxsim
-from gxsim.analysis.placement.replacement_admission import find_rejected_replacements
+from gxsim.analysis.fit.placement.replacement_admission import find_rejected_replacements
 from gxsim.commands.inputs.snapshot.anonymise import anonymise_snapshot
 from gxsim.commands.inputs.snapshot.snapshot_file import write_file
 from gxsim.commands.studies.validate.conformance.kubernetes.pod_security import FAMILY

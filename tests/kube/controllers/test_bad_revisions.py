@@ -5,7 +5,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gxsim.analysis.scenario.result import Result
+from gxsim.analysis.questions.scenario.result import Result
 from gxsim.errors import ScenarioError
 from tests.support.builders import dump_yaml
 from tests.support.small_runs import Object, app, node, run, stop

@@ -3,9 +3,9 @@
 import pytest
 
 import gxsim
+from gxsim.analysis.base.runs.runner import SimulationStart
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.fit.displaced_pods import is_reschedulable
-from gxsim.analysis.runs.runner import SimulationStart
 from tests.support import builders as k8s
 
 

@@ -1,7 +1,7 @@
 """Updating only the affected PDBs gives the same statuses as recomputing all."""
 
+from gxsim.analysis.base.runs.runner import SimulationStart, create_simulation
 from gxsim.analysis.inputs.case import resolve_case
-from gxsim.analysis.runs.runner import SimulationStart, create_simulation
 from gxsim.kube.controllers.disruption.pdb import CurrentPDBs, desired_healthy, pdbs_with_current_status
 from gxsim.util.rng import Streams
 from tests.support.builders import write_list

@@ -8,7 +8,7 @@ import pytest
 
 import gxsim
 from gxsim.analysis.capacity.copies.free_capacity import count_quota_capacity
-from gxsim.analysis.placement.increments import ReplicaIncrement
+from gxsim.analysis.fit.placement.increments import ReplicaIncrement
 from gxsim.kube.controllers.admission.admission import Admission
 from gxsim.kube.controllers.ephemeral_volume import EphemeralVolume
 from gxsim.kube.controllers.volume.ephemeral_claims import AwaitedClaims

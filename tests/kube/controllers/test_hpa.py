@@ -8,8 +8,8 @@ import numpy as np
 import pytest
 
 import gxsim
+from gxsim.analysis.base.runs.runner import RunSpec, SimulationStart, node_stop_fault, simulate_failures
 from gxsim.analysis.inputs.case import resolve_case
-from gxsim.analysis.runs.runner import RunSpec, SimulationStart, node_stop_fault, simulate_failures
 from gxsim.kube.controllers.hpa.replica_calculator import PodTotals, Tolerances, recommend_by_pods
 from gxsim.kube.state.autoscaling import SyncHistories
 from gxsim.loader.case import Case

@@ -12,8 +12,8 @@ import pytest
 
 import gxsim
 from benchmarks.realistic import write_cluster
+from gxsim.analysis.base.runs.runner import RunSpec, SimulationStart, simulate_failures
 from gxsim.analysis.inputs.case import resolve_case
-from gxsim.analysis.runs.runner import RunSpec, SimulationStart, simulate_failures
 from gxsim.errors import ScenarioError
 from gxsim.kube.controllers.common.informer import Informer
 from gxsim.kube.controllers.workloads.replica_set import is_active

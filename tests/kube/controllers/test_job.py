@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from gxsim.analysis.scenario.result import Result
+from gxsim.analysis.questions.scenario.result import Result
 from gxsim.commands.inputs.snapshot.anonymise import anonymise_snapshot
 from gxsim.errors import ScenarioError
 from gxsim.kube.state import PHASE_FAILED, PHASE_SUCCEEDED

@@ -7,7 +7,7 @@ from typing import Any
 import numpy as np
 import pytest
 
-from gxsim.analysis.scenario.result import Result
+from gxsim.analysis.questions.scenario.result import Result
 from gxsim.commands.studies.validate.conformance.kubernetes.failures import simulated_pods
 from gxsim.commands.studies.validate.conformance.kubernetes.failures_cluster import WRITE_S, FailureRecording
 from gxsim.commands.studies.validate.conformance.kubernetes.failures_replay import FailureReplay, FittedPhases

@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 import gxsim
+from gxsim.analysis.base.state.initial_state import build_unscheduled_state
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.state.initial_state import build_unscheduled_state
 from gxsim.commands.report.render import render
 from gxsim.kube.datastores.availability import count_spare_servers
 from gxsim.kube.datastores.resolution import find_stores, index_declared_stores

@@ -5,10 +5,10 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gxsim.analysis.edits.revisions import apply_changes
-from gxsim.analysis.runs.runner import SimulationStart
-from gxsim.analysis.utilisation.meter import LoadMeter, find_ready_pods
-from gxsim.analysis.utilisation.table import Load
+from gxsim.analysis.base.runs.runner import SimulationStart
+from gxsim.analysis.fit.utilisation.meter import LoadMeter, find_ready_pods
+from gxsim.analysis.fit.utilisation.table import Load
+from gxsim.analysis.fixes.edits.revisions import apply_changes
 from gxsim.kube.controllers.hpa.steady_state import SettledHpa, find_steady_states
 from gxsim.kube.demand.supply import CpuSupply
 from gxsim.kube.demand.workloads import HPA_STATUS, CpuDemand, build_demand

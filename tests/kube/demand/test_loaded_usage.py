@@ -3,9 +3,9 @@
 import pytest
 
 from gxsim.analysis.capacity.requests.request_advice import request_advice
-from gxsim.analysis.edits.revisions import apply_changes
-from gxsim.analysis.placement.inventory import pod_table
-from gxsim.analysis.placement.place import place_case
+from gxsim.analysis.fit.placement.inventory import pod_table
+from gxsim.analysis.fit.placement.place import place_case
+from gxsim.analysis.fixes.edits.revisions import apply_changes
 from gxsim.kube.demand.workloads import get_demand
 from tests.support.cases.load import cpu_hpa, load_cluster, web
 

@@ -6,8 +6,8 @@ import pytest
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.remediation.propose import propose_for_overload
-from gxsim.analysis.remediation.remedy import Remedy
+from gxsim.analysis.fixes.remediation.propose import propose_for_overload
+from gxsim.analysis.fixes.remediation.remedy import Remedy
 from gxsim.kube.demand.workloads import build_demand
 from gxsim.model.base.notes import GapReason
 from gxsim.simulation.results.overloads import Resource

@@ -5,8 +5,8 @@ from pathlib import Path
 import pytest
 
 import gxsim
-from gxsim.analysis.drain.drain import drain
 from gxsim.analysis.inputs.case import resolve_case
+from gxsim.analysis.questions.drain.drain import drain
 from gxsim.commands.failures.lose.result import LossAnswer
 from tests.support.cases.shop import NODES, deployment
 

@@ -3,7 +3,7 @@
 import pytest
 
 import gxsim
-from gxsim.analysis.placement.place import place_case
+from gxsim.analysis.fit.placement.place import place_case
 from gxsim.kube.datastores.availability import PeerNeed
 from gxsim.kube.datastores.resolution import find_stores
 from gxsim.kube.kubelet.peer_waits import PeerWaits

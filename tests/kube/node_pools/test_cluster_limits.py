@@ -3,7 +3,7 @@
 import pytest
 
 import gxsim
-from gxsim.analysis.placement.place import place_case
+from gxsim.analysis.fit.placement.place import place_case
 from gxsim.kube.node_pools.capacity import ClusterTotals
 from gxsim.kube.node_pools.scale_up import plan_scale_up
 from gxsim.model.k8s.node import Node

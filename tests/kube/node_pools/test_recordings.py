@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 import gxsim
-from gxsim.analysis.scenario.replay import replay
+from gxsim.analysis.questions.scenario.replay import replay
 from tests.support.answers import screen
 from tests.support.cases.recordings import TRUTH
 from tests.support.sampling import slow_except

@@ -3,9 +3,9 @@
 import pytest
 
 import gxsim
+from gxsim.analysis.base.runs import runner
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.runs import runner
-from gxsim.analysis.scenario.replay import replay
+from gxsim.analysis.questions.scenario.replay import replay
 from gxsim.kube.node_pools.removal import (
     ADVANCE_SHARE,
     MAX_DRAIN_S,

@@ -3,7 +3,7 @@
 import pytest
 
 import gxsim
-from gxsim.analysis.runs.runner import SimulationStart
+from gxsim.analysis.base.runs.runner import SimulationStart
 from gxsim.kube.node_pools.scale_up import can_get_new_nodes, plan_scale_up
 from gxsim.model.k8s.node_pool import RefusalCause
 from tests.support.builders import deployment, priority_class, write_yaml

@@ -8,7 +8,7 @@ from datetime import datetime
 
 import pytest
 
-from gxsim.analysis.placement.scale_down import predict_remaining_nodes, predict_scale_down
+from gxsim.analysis.fit.placement.scale_down import predict_remaining_nodes, predict_scale_down
 from gxsim.kube.node_pools.consolidation import DO_NOT_DISRUPT
 from gxsim.kube.node_pools.disruption import KeepCause
 from gxsim.kube.node_pools.group_scale_down import DAEMON_SET_POD, SAFE_TO_EVICT, SCALE_DOWN_DISABLED

@@ -5,9 +5,9 @@ from pathlib import Path
 import pytest
 
 import gxsim
-from gxsim.analysis.drain.drain import drain
+from gxsim.analysis.fit.placement.place import place
 from gxsim.analysis.inputs.case import resolve_case
-from gxsim.analysis.placement.place import place
+from gxsim.analysis.questions.drain.drain import drain
 from gxsim.commands.capacity.explain.explain import explain
 from gxsim.commands.capacity.headroom.headroom import headroom
 from gxsim.commands.changes.whatif.whatif import whatif

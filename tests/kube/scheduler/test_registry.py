@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from gxsim.analysis.placement.place import place
+from gxsim.analysis.fit.placement.place import place
 from gxsim.commands.capacity.explain.explain import explain
 from gxsim.errors import ScenarioError
 from gxsim.kube.scheduler import registry

@@ -7,7 +7,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from gxsim.analysis.runs.runner import SimulationStart
+from gxsim.analysis.base.runs.runner import SimulationStart
 from gxsim.errors import InvariantError
 from gxsim.kube.state import ClusterState
 from gxsim.kube.state.cluster_state import CHECKED_COLUMNS, InvariantChecker

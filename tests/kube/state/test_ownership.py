@@ -1,7 +1,7 @@
 """Pods are found by their top-level owner."""
 
+from gxsim.analysis.fit.placement.place import place_case
 from gxsim.analysis.inputs.case import resolve_case
-from gxsim.analysis.placement.place import place_case
 from gxsim.kube.state.ownership import active_pods_of, owners_with_key
 from tests.support import builders as b
 

@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 
 import gxsim
-from gxsim.analysis.drain.drain import drain
-from gxsim.analysis.drain.drain_plan import DrainPlan
 from gxsim.analysis.inputs.case import resolve_case
+from gxsim.analysis.questions.drain.drain import drain
+from gxsim.analysis.questions.drain.drain_plan import DrainPlan
 from gxsim.loader.case import Case
 from gxsim.model.spec.fault import Fault, FaultSelector
 from gxsim.simulation.results.pod_reasons import volume_blocker

@@ -4,8 +4,8 @@ import pytest
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.gaps.assumed_cluster import on_assumed_nodes
-from gxsim.analysis.placement.place import place_case
+from gxsim.analysis.fit.placement.place import place_case
+from gxsim.analysis.inputs.gaps.assumed_cluster import on_assumed_nodes
 from gxsim.loader.apply.assumed_storage import with_working_storage
 from tests.support import builders as b
 

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from gxsim.analysis.placement.place import place
+from gxsim.analysis.fit.placement.place import place
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import load_case
 from gxsim.model.base.notes import LEFT_OUT, NO_EFFECT

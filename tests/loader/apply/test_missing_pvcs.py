@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from gxsim.analysis.placement.place import Placed, place
+from gxsim.analysis.fit.placement.place import Placed, place
 from gxsim.commands.changes.whatif.whatif import whatif
 from gxsim.commands.failures.lose.lose import lose
 from gxsim.loader.apply.missing_pvcs import REASON

@@ -4,8 +4,8 @@ from pathlib import Path
 
 import pytest
 
+from gxsim.analysis.fit.placement.place import place
 from gxsim.analysis.inputs.case import load
-from gxsim.analysis.placement.place import place
 from gxsim.commands.changes.whatif.whatif import whatif
 from gxsim.loader.apply.storage_classes import NO_CLASS
 from tests.support.builders import Object

@@ -9,8 +9,8 @@ from typing import Any
 import numpy as np
 import pytest
 
-from gxsim.analysis.placement.place import place
-from gxsim.analysis.scenario.result import Result
+from gxsim.analysis.fit.placement.place import place
+from gxsim.analysis.questions.scenario.result import Result
 from gxsim.commands.capacity.headroom.headroom import headroom
 from gxsim.commands.changes.whatif.whatif import whatif
 from gxsim.commands.inputs.snapshot.anonymise import anonymise_snapshot

@@ -3,7 +3,7 @@
 import pytest
 
 import gxsim
-from gxsim.analysis.buying.offers import load_shapes
+from gxsim.analysis.fit.buying.offers import load_shapes
 from gxsim.commands.studies.validate.conformance import _read_csv
 from gxsim.commands.studies.validate.conformance.components.fabric_performance import parse_measurement
 from gxsim.errors import ScenarioError

@@ -3,7 +3,7 @@
 import pytest
 
 import gxsim
-from gxsim.analysis.gaps.assumed_cluster import lacks_nodes
+from gxsim.analysis.inputs.gaps.assumed_cluster import lacks_nodes
 from gxsim.model.base.notes import LEFT_OUT, NO_EFFECT
 from gxsim.model.k8s.node import HOSTNAME
 from tests.support import builders as b

@@ -14,7 +14,7 @@ import pytest
 
 import gxsim
 from gxsim.analysis.inputs.case import resolve_case
-from gxsim.analysis.scenario.simulate import simulate
+from gxsim.analysis.questions.scenario.simulate import simulate
 from gxsim.commands.changes.review.suite.suite import load_case
 from gxsim.errors import ScenarioError
 from gxsim.kube.apiserver.cron import starts_per_day

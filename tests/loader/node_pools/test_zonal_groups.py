@@ -8,7 +8,7 @@ import pytest
 from typer.testing import CliRunner
 
 import gxsim
-from gxsim.analysis.placement.reserves import measure_reserves
+from gxsim.analysis.fit.placement.reserves import measure_reserves
 from gxsim.cli import app as cli
 from gxsim.kube.state import ClusterState
 from gxsim.loader.node_pools.membership import find_pools

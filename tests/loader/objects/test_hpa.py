@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 import gxsim
-from gxsim.analysis.placement.place import place
+from gxsim.analysis.fit.placement.place import place
 from gxsim.commands.report.render import render
 from gxsim.report.common.outline import build_outline
 from tests.support.answers import screen

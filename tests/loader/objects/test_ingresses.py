@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 import gxsim
-from gxsim.analysis.scenario.request_model import complete_request_model
+from gxsim.analysis.questions.scenario.request_model import complete_request_model
 from gxsim.commands.inputs.snapshot.anonymise import anonymise_snapshot
 from gxsim.commands.inputs.snapshot.exported_files import read_exported_objects
 from gxsim.commands.inputs.snapshot.snapshot_file import write_file

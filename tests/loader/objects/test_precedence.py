@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
+from gxsim.analysis.fit.placement.place import place_case
 from gxsim.analysis.inputs.case import resolve_case
-from gxsim.analysis.placement.place import place_case
 from gxsim.loader.case import Case
 from tests.support import builders
 from tests.support.cases.web_app import node, pod

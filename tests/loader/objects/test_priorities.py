@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 import gxsim
-from gxsim.analysis.placement.place import Placed
+from gxsim.analysis.fit.placement.place import Placed
 from gxsim.kube.apiserver.admission import admit
 from gxsim.kube.apiserver.admission_context import AdmissionContext
 from gxsim.model.base.notes import LEFT_OUT, UNKNOWN, Note

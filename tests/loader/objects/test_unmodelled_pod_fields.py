@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
+from gxsim.analysis.base.runs.runner import SimulationStart
 from gxsim.analysis.inputs.case import resolve_case
-from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.commands.failures.lose.lose import lose
 from gxsim.kube.controllers.admission.observed_admission import apply_webhook_mutations
 from gxsim.kube.state import CPU

@@ -8,7 +8,7 @@ import pytest
 import yaml
 
 import gxsim
-from gxsim.analysis.drain.drain import drain
+from gxsim.analysis.questions.drain.drain import drain
 from gxsim.commands.failures.lose.lose import build_failure_case
 from gxsim.commands.failures.lose.result import LossAnswer
 from gxsim.commands.failures.survive.survive import survive

@@ -3,9 +3,9 @@
 import pytest
 
 import gxsim
-from gxsim.analysis.buying.trial_nodes import add_copies
+from gxsim.analysis.base.runs.runner import SimulationStart
+from gxsim.analysis.fit.buying.trial_nodes import add_copies
 from gxsim.analysis.fit.displaced_pods import can_be_emptied
-from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.commands.capacity.headroom.shapes import SMALLEST
 from gxsim.kube.state import CPU
 from tests.support import builders as b

@@ -5,11 +5,11 @@ from dataclasses import replace
 import pytest
 
 import gxsim
-from gxsim.analysis.edits.revisions import apply_changes
-from gxsim.analysis.gaps.growth_gaps import find_unmatched_growth_notes
-from gxsim.analysis.outage.impact_classes import ImpactClassifier
-from gxsim.analysis.placement.place import place_case
-from gxsim.analysis.targets.applications import Applications
+from gxsim.analysis.failures.outage.impact_classes import ImpactClassifier
+from gxsim.analysis.failures.targets.applications import Applications
+from gxsim.analysis.fit.placement.place import place_case
+from gxsim.analysis.fixes.edits.revisions import apply_changes
+from gxsim.analysis.inputs.gaps.growth_gaps import find_unmatched_growth_notes
 from gxsim.errors import ScenarioError
 from gxsim.loader.scenario.replaced_entries import follow_replacements
 from gxsim.model.base.notes import NO_EFFECT

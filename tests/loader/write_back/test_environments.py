@@ -8,7 +8,7 @@ import yaml
 
 import gxsim
 from gxsim.analysis.base.patch import Patch
-from gxsim.analysis.edits.at_source import Omission, write_at_source
+from gxsim.analysis.fixes.edits.at_source import Omission, write_at_source
 from gxsim.loader.write_back.changes import Obstacle
 from tests.support import builders as b
 

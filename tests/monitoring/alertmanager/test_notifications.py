@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from gxsim.analysis.scenario.monitored import simulate_for_monitoring
+from gxsim.analysis.questions.scenario.monitored import simulate_for_monitoring
 from gxsim.commands.studies.validate.conformance import validate
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import load_case

@@ -7,7 +7,7 @@ import pytest
 import yaml
 
 from gxsim.analysis.inputs.case import load
-from gxsim.analysis.scenario.monitored import simulate_for_monitoring
+from gxsim.analysis.questions.scenario.monitored import simulate_for_monitoring
 from gxsim.monitoring.base.signals import constant, step_signal
 from gxsim.monitoring.diagnosis.known_metrics import explain_unknown
 from gxsim.monitoring.exporters.channel_flow import compute_flow, oldest_age_s, simulate_queue

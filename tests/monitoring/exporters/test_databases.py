@@ -3,7 +3,7 @@
 import pytest
 import yaml
 
-from gxsim.analysis.scenario.monitored import simulate_for_monitoring
+from gxsim.analysis.questions.scenario.monitored import simulate_for_monitoring
 from gxsim.loader.case import load_case
 from gxsim.monitoring.exporters.databases import DATABASE_EXPORTERS
 from gxsim.monitoring.exporters.queries import QUERY_METRICS

@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from gxsim.analysis.scenario.monitored import simulate_for_monitoring
+from gxsim.analysis.questions.scenario.monitored import simulate_for_monitoring
 from gxsim.loader.case import load_case
 from gxsim.model.prometheus.prometheus import API_SERVER, ETCD, KUBELET, NODE_EXPORTER, SCHEDULER
 from gxsim.monitoring.base.exporter import ScrapeEndpoint

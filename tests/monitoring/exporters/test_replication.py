@@ -5,7 +5,7 @@ import pytest
 import yaml
 
 from gxsim.analysis.inputs.case import load
-from gxsim.analysis.scenario.monitored import simulate_for_monitoring
+from gxsim.analysis.questions.scenario.monitored import simulate_for_monitoring
 from gxsim.monitoring.base.exporter import ScrapeEndpoint
 from gxsim.monitoring.exporters.replication import REPLICATION_METRICS
 from tests.support.builders import dump_yaml

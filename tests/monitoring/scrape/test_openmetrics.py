@@ -12,7 +12,7 @@ from typer.testing import CliRunner
 
 import gxsim
 from benchmarks.realistic import write_cluster
-from gxsim.analysis.scenario.result import Result
+from gxsim.analysis.questions.scenario.result import Result
 from gxsim.cli import app
 from gxsim.commands.failures.run.report.page import openmetrics as export_module
 from gxsim.errors import ScenarioError

@@ -4,8 +4,8 @@ from pathlib import Path
 
 import pytest
 
-from gxsim.analysis.runs.runner import RunSpec
-from gxsim.analysis.scenario.monitored import simulate_for_monitoring
+from gxsim.analysis.base.runs.runner import RunSpec
+from gxsim.analysis.questions.scenario.monitored import simulate_for_monitoring
 from gxsim.loader.case import load_case
 from gxsim.model.prometheus.prometheus import WorkloadName
 from gxsim.monitoring.alertmanager.connectivity import post_connectivity

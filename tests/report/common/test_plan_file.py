@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from gxsim.analysis.advice.whole_plan import Standings
+from gxsim.analysis.fixes.advice.whole_plan import Standings
 from gxsim.report.common.plan_file import tabulate_standings
 
 

@@ -5,10 +5,10 @@ import pytest
 from gxsim.analysis.base.change import WITH, Change
 from gxsim.analysis.base.fix_table import Fix, Label
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.targets.importance import FOUNDATION
-from gxsim.analysis.targets.judge import Status
-from gxsim.analysis.targets.severe_harm import SevereHarm
-from gxsim.analysis.targets.stakes import Urgency
+from gxsim.analysis.failures.targets.importance import FOUNDATION
+from gxsim.analysis.failures.targets.judge import Status
+from gxsim.analysis.failures.targets.severe_harm import SevereHarm
+from gxsim.analysis.failures.targets.stakes import Urgency
 from gxsim.report.common.answer import Answer
 from gxsim.report.common.risk import rank_risks
 from gxsim.report.common.risk_list import MAX_BLOCKS, RiskList

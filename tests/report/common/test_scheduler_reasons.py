@@ -2,7 +2,7 @@
 
 import pytest
 
-from gxsim.analysis.placement.unschedulable import limiting_reason
+from gxsim.analysis.fit.placement.unschedulable import limiting_reason
 from gxsim.model.k8s.fit_error import Constraint, Violation
 from gxsim.report.common.scheduler_reasons import short_limits
 from gxsim.simulation.reasons import Reason

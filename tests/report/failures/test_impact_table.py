@@ -2,9 +2,9 @@
 
 import math
 
-from gxsim.analysis.outage.effects import Effect
-from gxsim.analysis.outage.impact import Impact, object_ref
-from gxsim.analysis.targets.mechanisms import Mechanism, split_reason
+from gxsim.analysis.failures.outage.effects import Effect
+from gxsim.analysis.failures.outage.impact import Impact, object_ref
+from gxsim.analysis.failures.targets.mechanisms import Mechanism, split_reason
 from gxsim.report.failures.impact_rows import describe_row
 from gxsim.report.failures.impact_table import impact_details, impact_grid
 from gxsim.report.failures.impacts import describe_dependency

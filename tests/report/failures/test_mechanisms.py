@@ -3,9 +3,9 @@
 import pytest
 
 import gxsim
-from gxsim.analysis.outage.effects import Effect
-from gxsim.analysis.outage.impact import Impact
-from gxsim.analysis.targets.mechanisms import FailureSite, Mechanism, MechanismFinder
+from gxsim.analysis.failures.outage.effects import Effect
+from gxsim.analysis.failures.outage.impact import Impact
+from gxsim.analysis.failures.targets.mechanisms import FailureSite, Mechanism, MechanismFinder
 from gxsim.commands.report.render import render
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.report.failures.mechanisms import as_sentence, describe_mechanism, describe_reason, mechanism_key

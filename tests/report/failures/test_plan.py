@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from gxsim.analysis.remediation.plan import AddedRequests
+from gxsim.analysis.fixes.remediation.plan import AddedRequests
 from gxsim.report.failures.plan import describe_requests
 
 

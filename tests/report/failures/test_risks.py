@@ -8,18 +8,18 @@ import pytest
 
 import gxsim
 from gxsim.analysis.base.fix_table import Fix, Label
-from gxsim.analysis.outage.effects import Effect, ErrorCause, FailedConnections
-from gxsim.analysis.outage.impact import HOST, Impact
-from gxsim.analysis.outage.impact_classes import ImpactClass, get_classifier
-from gxsim.analysis.runs.runner import SimulationStart
-from gxsim.analysis.targets.assessment import Assessment
-from gxsim.analysis.targets.event_risks import EventRecords
-from gxsim.analysis.targets.importance import ORDINARY
-from gxsim.analysis.targets.judge import Judge, Status
-from gxsim.analysis.targets.mechanisms import MechanismFinder
-from gxsim.analysis.targets.root_causes import JudgedFailure
-from gxsim.analysis.targets.stakes import Stake, Urgency
-from gxsim.analysis.targets.suite import resolve_suite
+from gxsim.analysis.base.runs.runner import SimulationStart
+from gxsim.analysis.failures.outage.effects import Effect, ErrorCause, FailedConnections
+from gxsim.analysis.failures.outage.impact import HOST, Impact
+from gxsim.analysis.failures.outage.impact_classes import ImpactClass, get_classifier
+from gxsim.analysis.failures.targets.assessment import Assessment
+from gxsim.analysis.failures.targets.event_risks import EventRecords
+from gxsim.analysis.failures.targets.importance import ORDINARY
+from gxsim.analysis.failures.targets.judge import Judge, Status
+from gxsim.analysis.failures.targets.mechanisms import MechanismFinder
+from gxsim.analysis.failures.targets.root_causes import JudgedFailure
+from gxsim.analysis.failures.targets.stakes import Stake, Urgency
+from gxsim.analysis.failures.targets.suite import resolve_suite
 from gxsim.commands.report.render import render
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.spec.suite import Disruption

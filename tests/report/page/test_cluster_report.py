@@ -8,9 +8,9 @@ from typer.testing import CliRunner
 
 import gxsim
 from gxsim.analysis.base.fix_table import Fix, Label
-from gxsim.analysis.remediation.plan import TOLERATION_CAVEAT
-from gxsim.analysis.targets.applications import Application, ApplicationKind
-from gxsim.analysis.targets.assessment import JudgedFailure
+from gxsim.analysis.failures.targets.applications import Application, ApplicationKind
+from gxsim.analysis.failures.targets.assessment import JudgedFailure
+from gxsim.analysis.fixes.remediation.plan import TOLERATION_CAVEAT
 from gxsim.cli import app as cli
 from gxsim.commands.failures.drain.report import page as drain_page
 from gxsim.commands.failures.drain.report.drain_outages import DrainWording

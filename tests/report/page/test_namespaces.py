@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 import gxsim
-from gxsim.analysis.targets.applications import ALL_USERS, DNS_APPLICATION, Application, ApplicationKind
+from gxsim.analysis.failures.targets.applications import ALL_USERS, DNS_APPLICATION, Application, ApplicationKind
 from gxsim.report.page.namespaces import list_namespaces
 
 CHANNEL = Application(ApplicationKind.CHANNEL, "", "mainnet")

@@ -4,8 +4,8 @@ import pytest
 from typer.testing import CliRunner
 
 import gxsim
+from gxsim.analysis.base.runs.control_plane_failures import ControlPlaneFailures
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.runs.control_plane_failures import ControlPlaneFailures
 from gxsim.cli import app
 from gxsim.kube.state.control_plane import BrokenComponents
 from gxsim.kube.state.records import APISERVER, CONTROLLERS, ETCD, SCHEDULER

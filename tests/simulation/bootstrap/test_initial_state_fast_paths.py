@@ -5,9 +5,9 @@ import pytest
 import gxsim
 from benchmarks.realistic import write_cluster
 from benchmarks.snapshots import write_snapshot
+from gxsim.analysis.fit.placement.place import place_case
 from gxsim.analysis.inputs import rollout
 from gxsim.analysis.inputs.case import resolve_case
-from gxsim.analysis.placement.place import place_case
 from gxsim.kube.state.columns import DETAIL_COLUMNS, POD_COLUMNS
 from gxsim.simulation.bootstrap import failing_revisions as failing
 from gxsim.simulation.bootstrap import initial_state as start

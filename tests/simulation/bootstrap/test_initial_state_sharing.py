@@ -12,8 +12,8 @@ import numpy as np
 import pytest
 
 from benchmarks.realistic import write_cluster
+from gxsim.analysis.base.runs.runner import SimulationStart, create_simulation
 from gxsim.analysis.inputs.case import resolve_case
-from gxsim.analysis.runs.runner import SimulationStart, create_simulation
 from gxsim.commands.failures.survive.survive import survive
 from gxsim.kube.kubelet import kubelet
 from gxsim.kube.scheduler import Framework

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from gxsim.analysis.drain.drain import drain
+from gxsim.analysis.questions.drain.drain import drain
 from tests.support import builders
 
 Object = dict

@@ -8,9 +8,9 @@ import numpy as np
 import pytest
 
 import gxsim
-from gxsim.analysis.drain.drain import drain
+from gxsim.analysis.base.runs.runner import RunSpec, SimulationStart, node_stop_fault, simulate_failures
 from gxsim.analysis.inputs.case import resolve_case
-from gxsim.analysis.runs.runner import RunSpec, SimulationStart, node_stop_fault, simulate_failures
+from gxsim.analysis.questions.drain.drain import drain
 from gxsim.commands.failures.lose.result import LossAnswer
 from gxsim.commands.failures.survive.survive import survive
 from gxsim.errors import ScenarioError

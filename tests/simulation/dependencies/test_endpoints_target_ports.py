@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from gxsim.analysis.placement.place import place
+from gxsim.analysis.fit.placement.place import place
 from gxsim.commands.changes.check.check import check
 from gxsim.commands.changes.diff.diff import diff
 from tests.support.builders import dump_yaml

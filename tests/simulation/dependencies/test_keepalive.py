@@ -7,8 +7,8 @@ import numpy as np
 import pytest
 
 import gxsim
-from gxsim.analysis.scenario.simulate import simulate
-from gxsim.analysis.scenario.traffic_problems import ProblemKind, find_problems
+from gxsim.analysis.questions.scenario.simulate import simulate
+from gxsim.analysis.questions.scenario.traffic_problems import ProblemKind, find_problems
 from gxsim.errors import ScenarioError
 from gxsim.simulation.results.health import RETRY, WAIT
 from gxsim.traffic.topology.endpoints import SILENT, STALE

@@ -5,8 +5,8 @@ import math
 import pytest
 
 import gxsim
+from gxsim.analysis.base.runs.runner import RunSpec, SimulationStart, node_stop_fault, simulate_failures
 from gxsim.analysis.inputs.case import resolve_case
-from gxsim.analysis.runs.runner import RunSpec, SimulationStart, node_stop_fault, simulate_failures
 from gxsim.model.spec.fault import Fault, FaultSelector
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import OutageKind, find_outages

@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 import gxsim
-from gxsim.analysis.runs.runner import SimulationStart
-from gxsim.analysis.scenario.result import Result
+from gxsim.analysis.base.runs.runner import SimulationStart
+from gxsim.analysis.questions.scenario.result import Result
 from gxsim.commands.failures.survive.result import Survival
 from gxsim.errors import ScenarioError
 from gxsim.loader.scenario.kinds import API_VERSION

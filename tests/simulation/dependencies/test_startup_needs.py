@@ -5,8 +5,8 @@ import math
 import pytest
 
 import gxsim
+from gxsim.analysis.fit.placement.place import place_case
 from gxsim.analysis.inputs.case import resolve_case
-from gxsim.analysis.placement.place import place_case
 from gxsim.commands.inputs.snapshot.anonymise import anonymise_snapshot
 from gxsim.model.k8s.snapshot_header import SnapshotHeader
 from gxsim.simulation.dependencies.build import get_graph

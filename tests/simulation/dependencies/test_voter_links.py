@@ -8,7 +8,7 @@ import pytest
 import yaml
 
 import gxsim
-from gxsim.analysis.scenario.result import Result
+from gxsim.analysis.questions.scenario.result import Result
 from gxsim.commands.failures.quorum.quorum import quorum
 from gxsim.model.base.notes import GapReason
 from gxsim.simulation.dependencies.voter_links import largest_connected_part

@@ -2,7 +2,7 @@
 
 import pytest
 
-from gxsim.analysis.runs.runner import with_leader
+from gxsim.analysis.base.runs.runner import with_leader
 from gxsim.errors import ScenarioError
 from gxsim.model.k8s.control_plane import ControlPlane
 from tests.support.messages import Like

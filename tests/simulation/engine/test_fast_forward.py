@@ -7,8 +7,8 @@ from typing import NamedTuple
 import numpy as np
 import pytest
 
+from gxsim.analysis.base.runs.runner import RunSpec, simulate_failures
 from gxsim.analysis.inputs.case import resolve_case
-from gxsim.analysis.runs.runner import RunSpec, simulate_failures
 from gxsim.kube.kubelet.disks import DiskContents, Disks
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import ClusterState

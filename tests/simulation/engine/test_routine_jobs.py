@@ -8,15 +8,15 @@ from typing import Any
 import pytest
 
 from benchmarks.production import write_cluster
-from gxsim.analysis.drain import upgrade as upgrade_command
-from gxsim.analysis.drain.upgrade_run import rerun_upgrade
+from gxsim.analysis.base.runs import runner
+from gxsim.analysis.base.runs.failures import zone_failures
+from gxsim.analysis.base.runs.runner import CompletedRun, SimulationStart
+from gxsim.analysis.base.runs.tables import RunTables
+from gxsim.analysis.failures.outage.failure_sweep import FailureSweep, build_faults
+from gxsim.analysis.failures.outage.impact import impacts_table
 from gxsim.analysis.inputs.case import resolve_case
-from gxsim.analysis.outage.failure_sweep import FailureSweep, build_faults
-from gxsim.analysis.outage.impact import impacts_table
-from gxsim.analysis.runs import runner
-from gxsim.analysis.runs.failures import zone_failures
-from gxsim.analysis.runs.runner import CompletedRun, SimulationStart
-from gxsim.analysis.runs.tables import RunTables
+from gxsim.analysis.questions.drain import upgrade as upgrade_command
+from gxsim.analysis.questions.drain.upgrade_run import rerun_upgrade
 from gxsim.kube.controllers.common.informer import WorkQueue
 from gxsim.kube.state.workloads import Jobs
 from gxsim.simulation.engine.routine_jobs import KnownPodGroups

@@ -8,10 +8,10 @@ from dataclasses import astuple
 import numpy as np
 import pytest
 
+from gxsim.analysis.base.runs.runner import RunSpec, SimulationStart, node_stop_fault, simulate_failures
+from gxsim.analysis.failures.outage.failure_sweep import FailureSweep, build_faults
+from gxsim.analysis.failures.outage.standard_failures import standard_failures
 from gxsim.analysis.inputs.case import resolve_case
-from gxsim.analysis.outage.failure_sweep import FailureSweep, build_faults
-from gxsim.analysis.outage.standard_failures import standard_failures
-from gxsim.analysis.runs.runner import RunSpec, SimulationStart, node_stop_fault, simulate_failures
 from gxsim.commands.failures.survive.measures import measure_failure
 from gxsim.kube.controllers.common.informer import Informer
 from gxsim.kube.controllers.common.names import REVISION_LABEL

@@ -5,7 +5,7 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from gxsim.analysis.runs.runner import node_stop_fault
+from gxsim.analysis.base.runs.runner import node_stop_fault
 from gxsim.kube.apiserver.quota import add_usage, usage_by_quota
 from gxsim.kube.controllers.admission.admission import Admission, AdmissionCache
 from gxsim.kube.controllers.workloads.stateful_set import StatefulSet

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 import gxsim
-from gxsim.analysis.scenario.result import Result
+from gxsim.analysis.questions.scenario.result import Result
 from gxsim.commands.failures.survive.survive import survive
 from gxsim.errors import ScenarioError
 from gxsim.loader.control_plane.nodes import CONTROL_PLANE_ROLE_LABELS

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from gxsim.analysis.scenario.result import Result
+from gxsim.analysis.questions.scenario.result import Result
 from tests.support.builders import Object
 from tests.support.cases.versions import Site, cron_job, event_times_s, fault, job, pod_spec, workload
 

@@ -6,9 +6,9 @@ import numpy as np
 import pytest
 
 import gxsim
+from gxsim.analysis.base.runs.runner import RunSpec, SimulationStart, simulate_failures
 from gxsim.analysis.inputs.case import load
-from gxsim.analysis.runs.runner import RunSpec, SimulationStart, simulate_failures
-from gxsim.analysis.scenario.result import Result
+from gxsim.analysis.questions.scenario.result import Result
 from gxsim.errors import ScenarioError
 from gxsim.util.kernels.intervals import at
 from tests.support.messages import Like

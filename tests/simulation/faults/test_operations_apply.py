@@ -7,8 +7,8 @@ import numpy as np
 import pytest
 
 import gxsim
-from gxsim.analysis.rbac.privilege_diff import NO_PATHS
-from gxsim.analysis.scenario.result import Result
+from gxsim.analysis.inputs.rbac.privilege_diff import NO_PATHS
+from gxsim.analysis.questions.scenario.result import Result
 from gxsim.errors import ScenarioError
 from gxsim.kube.apiserver.admission_context import SYSTEM_PRIORITIES
 from gxsim.loader.scenario_apply_checks import IGNORED_RBAC_REASON

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 import simpy
 
-from gxsim.analysis.scenario.quorum_tables import (
+from gxsim.analysis.questions.scenario.quorum_tables import (
     failover_table,
     group_table,
     round_trip_table,

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 import gxsim
-from gxsim.analysis.scenario.result import Result
+from gxsim.analysis.questions.scenario.result import Result
 from gxsim.errors import ScenarioError
 from gxsim.kube.state import READY, UNKNOWN
 from gxsim.model.spec.model import ConsensusGroup

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from gxsim.analysis.scenario.result import Result
+from gxsim.analysis.questions.scenario.result import Result
 from gxsim.monitoring.base.run import MonitoredRun
 from gxsim.monitoring.diagnosis.failures import find_failures
 from gxsim.simulation.dependencies.health import Health

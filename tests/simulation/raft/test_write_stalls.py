@@ -6,7 +6,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gxsim.analysis.scenario.result import Result
+from gxsim.analysis.questions.scenario.result import Result
 from gxsim.report.text.formatting import latency
 from gxsim.simulation.raft.group import RaftCluster
 from gxsim.simulation.raft.profiles import PROFILES, RaftProfile

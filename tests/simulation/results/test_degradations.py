@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from gxsim.analysis.scenario.simulate import simulate
+from gxsim.analysis.questions.scenario.simulate import simulate
 from gxsim.errors import ScenarioError
 from gxsim.model.spec.expectation import Expectation
 from tests.support.small_world import small_world

@@ -7,7 +7,7 @@ import pytest
 import yaml
 
 import gxsim
-from gxsim.analysis.scenario.result import Result
+from gxsim.analysis.questions.scenario.result import Result
 from gxsim.errors import ScenarioError
 from gxsim.simulation.results.cron_jobs import STILL_RUNNING
 from tests.support import builders

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 import gxsim
-from gxsim.analysis.scenario.result import Result
+from gxsim.analysis.questions.scenario.result import Result
 from tests.support.loading import scenario_result
 from tests.support.messages import Like
 from tests.support.small_runs import app, node, run, stop, write

@@ -6,8 +6,8 @@ import math
 import pytest
 
 import gxsim
+from gxsim.analysis.base.state.initial_state import build_unscheduled_state
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.state.initial_state import build_unscheduled_state
 from gxsim.commands.failures.lose.report.table import LossWording
 from gxsim.kube.datastores.resolution import find_stores
 from gxsim.model.base.notes import GapReason

@@ -10,7 +10,7 @@ import numpy as np
 import pytest
 from typer.testing import CliRunner
 
-from gxsim.analysis.state.initial_state import build_initial_state
+from gxsim.analysis.base.state.initial_state import build_initial_state
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
 from gxsim.fabric.inputs import input_table

@@ -7,8 +7,8 @@ from dataclasses import replace
 import pytest
 
 import gxsim
+from gxsim.analysis.base.runs.runner import SimulationStart
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.commands.capacity.forecast.plan.storage import plan_storage
 from gxsim.model.base.notes import Action, GapReason
 from gxsim.simulation.storage.replica_disks import ReplicaDisks

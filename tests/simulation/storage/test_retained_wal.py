@@ -3,8 +3,8 @@
 import pytest
 
 import gxsim
+from gxsim.analysis.base.runs.runner import SimulationStart
 from gxsim.analysis.inputs.case import resolve_case
-from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.simulation.storage.retained_wal import unknown_wal_notes
 from tests.support.cases.storage import replicated, scenario
 

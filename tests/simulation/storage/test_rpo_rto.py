@@ -6,7 +6,7 @@ import math
 import numpy as np
 import pytest
 
-from gxsim.analysis.state.initial_state import build_initial_state
+from gxsim.analysis.base.state.initial_state import build_initial_state
 from gxsim.kube.state import ClusterState
 from gxsim.loader.case import Case
 from gxsim.model.k8s.cluster import Cluster

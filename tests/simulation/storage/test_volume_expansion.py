@@ -3,7 +3,7 @@
 import pytest
 
 import gxsim
-from gxsim.analysis.edits.revisions import apply_changes
+from gxsim.analysis.fixes.edits.revisions import apply_changes
 from tests.support import builders as b
 
 GI = 2**30

@@ -1,7 +1,7 @@
 """Small applications in the namespace shop, whose requests are trees of calls."""
 
 from gxsim.analysis.inputs.case import resolve_case
-from gxsim.analysis.scenario.simulate import simulate
+from gxsim.analysis.questions.scenario.simulate import simulate
 from gxsim.traffic.topology.routes import plan_traffic
 from tests.support import builders
 

@@ -7,7 +7,7 @@ from typing import Any
 import numpy as np
 
 import gxsim
-from gxsim.analysis.scenario.result import Result
+from gxsim.analysis.questions.scenario.result import Result
 from gxsim.kube.state.degradation import OUTSIDE
 from gxsim.model.spec.model import ConsensusGroup
 from gxsim.simulation.raft.history import LeaderHistory

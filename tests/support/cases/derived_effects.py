@@ -1,6 +1,6 @@
 """One small cluster for each effect that targets judge, but that is derived from others or belongs to some commands."""
 
-from gxsim.analysis.outage.effects import Effect
+from gxsim.analysis.failures.outage.effects import Effect
 from tests.support import builders as b
 from tests.support.cases.consensus import ALARM
 from tests.support.cases.effects import COMMANDS, SENTINEL, SOON, STATIC, EffectCase, apart, app, model, on, store

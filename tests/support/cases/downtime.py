@@ -8,9 +8,9 @@ from typing import Any
 
 import numpy as np
 
+from gxsim.analysis.base.runs.runner import RunSpec, simulate_failures
+from gxsim.analysis.failures.outage.simulated_failure import failure_horizon_s
 from gxsim.analysis.inputs.case import load
-from gxsim.analysis.outage.simulated_failure import failure_horizon_s
-from gxsim.analysis.runs.runner import RunSpec, simulate_failures
 from gxsim.commands.failures.availability.rates import resolve_rates
 from gxsim.commands.failures.availability.structure import ClusterFaultTree, build_fault_tree
 from gxsim.commands.failures.availability.subjects import SUBJECT_KINDS, AvailabilitySubject

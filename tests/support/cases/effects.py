@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass, field
 
-from gxsim.analysis.outage.effects import Effect
+from gxsim.analysis.failures.outage.effects import Effect
 from tests.support import builders as b
 
 NODES = [b.node(name, ready=True, with_capacity=True) for name in "abc"]

@@ -4,7 +4,7 @@ from typing import Any
 
 import numpy as np
 
-from gxsim.analysis.scenario.simulate import simulate
+from gxsim.analysis.questions.scenario.simulate import simulate
 from gxsim.kube.controllers.common.sync_offsets import SyncOffsets
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import ClusterState

@@ -6,9 +6,9 @@ import gzip
 import numpy as np
 
 import gxsim
-from gxsim.analysis.runs.runner import RunSpec, simulate_failures
-from gxsim.analysis.scenario.channels import build_channels
-from gxsim.analysis.scenario.data_plane import simulate_consensus
+from gxsim.analysis.base.runs.runner import RunSpec, simulate_failures
+from gxsim.analysis.questions.scenario.channels import build_channels
+from gxsim.analysis.questions.scenario.data_plane import simulate_consensus
 from gxsim.fabric.channel import poisson_arrivals
 from gxsim.fabric.series import ledger_series
 from gxsim.simulation.dependencies.health import Health

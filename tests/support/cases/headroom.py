@@ -3,6 +3,7 @@
 from functools import cache
 
 import gxsim
+from gxsim.analysis.base.runs.failures import Failure, FailureKind
 from gxsim.analysis.capacity.load.load_result import (
     N_MINUS_1,
     NOW,
@@ -15,12 +16,11 @@ from gxsim.analysis.capacity.load.load_result import (
     PathOutage,
 )
 from gxsim.analysis.capacity.peak import AUTOSCALERS, PeakHpaRow
-from gxsim.analysis.edits.load import LoadScope
+from gxsim.analysis.failures.targets.judge import Status
 from gxsim.analysis.fit.outcomes import PendingPods
-from gxsim.analysis.latency.highest_load import ObjectiveLimit
-from gxsim.analysis.latency.objectives import Estimate, ObjectiveResult
-from gxsim.analysis.runs.failures import Failure, FailureKind
-from gxsim.analysis.targets.judge import Status
+from gxsim.analysis.fixes.edits.load import LoadScope
+from gxsim.analysis.questions.latency.highest_load import ObjectiveLimit
+from gxsim.analysis.questions.latency.objectives import Estimate, ObjectiveResult
 from gxsim.commands.capacity.headroom.fits import HeadroomRow
 from gxsim.commands.capacity.headroom.pool_limits import PoolHeadroom
 from gxsim.commands.capacity.headroom.result import DOMAINS, FITS, FREE_ON_NODES, Headroom

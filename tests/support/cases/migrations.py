@@ -3,9 +3,9 @@
 from pathlib import Path
 
 import gxsim
+from gxsim.analysis.base.runs.runner import SimulationStart
 from gxsim.analysis.base.stage import StageFileRole
-from gxsim.analysis.remediation.remedy_finder import RemedyFinder
-from gxsim.analysis.runs.runner import SimulationStart
+from gxsim.analysis.fixes.remediation.remedy_finder import RemedyFinder
 from gxsim.model.k8s.remedy_entry import LOCAL_VOLUME, NO_FAILOVER, ONE_COPY
 from gxsim.report.common.patch_files import stage_files
 from tests.support import builders as k8s

@@ -6,7 +6,7 @@ from pathlib import Path
 import yaml
 
 from gxsim.analysis.inputs.case import load
-from gxsim.analysis.scenario.monitored import simulate_for_monitoring
+from gxsim.analysis.questions.scenario.monitored import simulate_for_monitoring
 from gxsim.monitoring.base.exporter import ScrapeEndpoint
 from gxsim.monitoring.base.run import MonitoredRun
 from gxsim.monitoring.config.monitoring_setup import monitoring_setup

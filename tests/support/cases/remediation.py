@@ -6,10 +6,10 @@ from pathlib import Path
 from typer.testing import CliRunner
 
 import gxsim
-from gxsim.analysis.advice.plan_harm import PlanBaseline, PlanComparison
-from gxsim.analysis.advice.trial import Trial
-from gxsim.analysis.remediation.outcomes import Outcomes
-from gxsim.analysis.runs.runner import SimulationStart
+from gxsim.analysis.base.runs.runner import SimulationStart
+from gxsim.analysis.fixes.advice.plan_harm import PlanBaseline, PlanComparison
+from gxsim.analysis.fixes.advice.trial import Trial
+from gxsim.analysis.fixes.remediation.outcomes import Outcomes
 from gxsim.cli import app
 from tests.support import builders
 from tests.support.builders import Object

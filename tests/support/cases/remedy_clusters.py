@@ -4,13 +4,13 @@ import math
 from typing import NamedTuple
 
 import gxsim
-from gxsim.analysis.advice.adviser import Adviser
-from gxsim.analysis.advice.failure_trials import FailureTrials
-from gxsim.analysis.advice.risk_fixes import RiskFixes
 from gxsim.analysis.base.fix_table import Label
-from gxsim.analysis.remediation.known_remedies import KnownRemedy
-from gxsim.analysis.targets.risk_records import record_cause
-from gxsim.analysis.targets.root_causes import Harm
+from gxsim.analysis.failures.targets.risk_records import record_cause
+from gxsim.analysis.failures.targets.root_causes import Harm
+from gxsim.analysis.fixes.advice.adviser import Adviser
+from gxsim.analysis.fixes.advice.failure_trials import FailureTrials
+from gxsim.analysis.fixes.advice.risk_fixes import RiskFixes
+from gxsim.analysis.fixes.remediation.known_remedies import KnownRemedy
 from tests.support import builders as k8s
 from tests.support.cases import operator_clusters as ops
 

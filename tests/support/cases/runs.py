@@ -1,6 +1,6 @@
 """Runs on three nodes a, b and c, and the impact that their report shows."""
 
-from gxsim.analysis.scenario.simulate import simulate
+from gxsim.analysis.questions.scenario.simulate import simulate
 from gxsim.commands.failures.run.report.summary import RunSummary
 from tests.support.builders import resource
 from tests.support.cases.versions import Site, fault, operation, pod_spec, workload

@@ -24,9 +24,9 @@ from gxsim.analysis.capacity.sizing.result import (
 from gxsim.analysis.capacity.sizing.verification import Check, SavingVerification, Situation
 from gxsim.analysis.fit.checker import find_shortage
 from gxsim.analysis.fit.outcomes import PendingPods
+from gxsim.analysis.fit.placement.place import Placed, place_case
 from gxsim.analysis.fit.sampling import FailureTolerance
 from gxsim.analysis.inputs.input_summary import InputSummary
-from gxsim.analysis.placement.place import Placed, place_case
 from gxsim.commands.capacity.size.fixes import find_fixes
 from tests.support import builders as b
 from tests.support.builders import Object

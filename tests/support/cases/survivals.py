@@ -4,9 +4,9 @@ from dataclasses import replace
 from functools import cache
 from math import inf
 
+from gxsim.analysis.base.runs.failures import FailureKind
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.outage.effects import Effect
-from gxsim.analysis.runs.failures import FailureKind
+from gxsim.analysis.failures.outage.effects import Effect
 from gxsim.commands.failures.survive.result import IGNORES_REPAIR
 from tests.support.suites import exception
 from tests.support.survivals import (

@@ -10,8 +10,8 @@ import pytest
 import gxsim
 from gxsim.analysis.base.fix_table import FIXES, defer_fixes
 from gxsim.analysis.inputs.case import load
-from gxsim.analysis.latency.request_load import prepare_requests
-from gxsim.analysis.scenario.simulate import simulate
+from gxsim.analysis.questions.latency.request_load import prepare_requests
+from gxsim.analysis.questions.scenario.simulate import simulate
 from gxsim.commands.traffic.paths.fixes import find_fixes
 from gxsim.commands.traffic.paths.simulate import PathsAnswer, simulate_paths
 from gxsim.loader.case import Case

@@ -1,14 +1,14 @@
 """Small records for the tests of fixes and their trials. Nothing here simulates."""
 
-from gxsim.analysis.advice.candidate import TrialFinding
-from gxsim.analysis.advice.fix_sentences import Attempt
 from gxsim.analysis.base.change import WITH, Change
 from gxsim.analysis.base.fix_table import Effort, Fix, Label, Measure, TrialTerms
-from gxsim.analysis.outage.effects import Effect
-from gxsim.analysis.outage.impact import Impact
-from gxsim.analysis.targets.applications import Application, ApplicationKind
-from gxsim.analysis.targets.judge import Judgement, Status
-from gxsim.analysis.targets.root_causes import Harm, RootCause
+from gxsim.analysis.failures.outage.effects import Effect
+from gxsim.analysis.failures.outage.impact import Impact
+from gxsim.analysis.failures.targets.applications import Application, ApplicationKind
+from gxsim.analysis.failures.targets.judge import Judgement, Status
+from gxsim.analysis.failures.targets.root_causes import Harm, RootCause
+from gxsim.analysis.fixes.advice.candidate import TrialFinding
+from gxsim.analysis.fixes.advice.fix_sentences import Attempt
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.spec.suite import Disruption
 from tests.support import builders as k8s

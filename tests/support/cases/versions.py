@@ -7,8 +7,8 @@ from pathlib import Path
 from typing import Any
 
 from gxsim.analysis.inputs.case import load
-from gxsim.analysis.scenario.result import Result
-from gxsim.analysis.scenario.simulate import simulate
+from gxsim.analysis.questions.scenario.result import Result
+from gxsim.analysis.questions.scenario.simulate import simulate
 from gxsim.loader.case import Case
 from gxsim.model.k8s.release import AKS_LABEL, MANAGED, Release
 from tests.support import builders

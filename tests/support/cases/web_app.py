@@ -5,7 +5,7 @@ from functools import partial
 from pathlib import Path
 
 import gxsim
-from gxsim.analysis.scenario.result import Result
+from gxsim.analysis.questions.scenario.result import Result
 from tests.support import builders
 from tests.support.builders import Object
 

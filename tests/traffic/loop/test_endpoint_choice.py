@@ -6,7 +6,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gxsim.analysis.scenario.simulate import simulate
+from gxsim.analysis.questions.scenario.simulate import simulate
 from gxsim.traffic.run import run_traffic
 from gxsim.traffic.topology import endpoints
 from gxsim.traffic.vectorized import tally

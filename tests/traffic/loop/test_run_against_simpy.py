@@ -6,7 +6,7 @@ from typing import Any
 import numpy as np
 import pytest
 
-from gxsim.analysis.scenario.simulate import simulate
+from gxsim.analysis.questions.scenario.simulate import simulate
 from gxsim.traffic.loop.run import EventLoopEngine
 from gxsim.traffic.topology.routes import plan_traffic
 from gxsim.traffic.vectorized.arrivals import RequestSource

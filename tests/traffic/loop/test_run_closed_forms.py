@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from gxsim.analysis.inputs.case import load
-from gxsim.analysis.scenario.traffic_problems import ProblemKind, find_problems
+from gxsim.analysis.questions.scenario.traffic_problems import ProblemKind, find_problems
 from gxsim.errors import ScenarioError
 from gxsim.traffic.loop import build
 from gxsim.traffic.topology.call_order import count_dns_queries

@@ -7,7 +7,7 @@ import pytest
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.scenario.traffic_problems import ProblemKind, find_problems
+from gxsim.analysis.questions.scenario.traffic_problems import ProblemKind, find_problems
 from gxsim.commands.report.render import render
 from gxsim.commands.traffic.paths.report.request_failures import find_triggers
 from gxsim.commands.traffic.paths.simulate import PathsAnswer

@@ -8,8 +8,8 @@ from typing import Any
 import numpy as np
 import pytest
 
-from gxsim.analysis.scenario.simulate import simulate
-from gxsim.analysis.scenario.traffic_problems import ProblemKind, find_problems
+from gxsim.analysis.questions.scenario.simulate import simulate
+from gxsim.analysis.questions.scenario.traffic_problems import ProblemKind, find_problems
 from gxsim.commands.report.render import render
 from gxsim.commands.traffic.paths.simulate import PathsAnswer
 from gxsim.loader.case import Case

@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 import gxsim
-from gxsim.analysis.edits.revisions import apply_changes
+from gxsim.analysis.fixes.edits.revisions import apply_changes
 from gxsim.analysis.inputs.case import resolve_case
 from gxsim.traffic.capacity import compute_capacity
 from gxsim.traffic.run import run_traffic

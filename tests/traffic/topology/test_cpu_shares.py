@@ -10,7 +10,7 @@ import yaml
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from gxsim.analysis.scenario.simulate import simulate
+from gxsim.analysis.questions.scenario.simulate import simulate
 from gxsim.kube.demand.supply import build_cpu_model
 from gxsim.traffic.run import run_traffic
 from gxsim.traffic.topology.cpu_shares import replica_cores

@@ -9,8 +9,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from gxsim.analysis.inputs.case import load
-from gxsim.analysis.scenario.simulate import simulate
-from gxsim.analysis.scenario.traffic_problems import ProblemKind, find_problems
+from gxsim.analysis.questions.scenario.simulate import simulate
+from gxsim.analysis.questions.scenario.traffic_problems import ProblemKind, find_problems
 from gxsim.kube.decode.pods import SLEEP
 from gxsim.model.spec.users import HealthCheck
 from gxsim.simulation.dependencies.entry_failover import _verdicts

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 import gxsim
-from gxsim.analysis.scenario.traffic_problems import ProblemKind, find_problems
+from gxsim.analysis.questions.scenario.traffic_problems import ProblemKind, find_problems
 from gxsim.commands.inputs.snapshot.values import pause
 from gxsim.commands.traffic.paths.report.screen import serving_caveats
 from gxsim.commands.traffic.paths.simulate import PathsAnswer

@@ -9,7 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from gxsim.analysis.inputs.case import load
-from gxsim.analysis.scenario.simulate import simulate
+from gxsim.analysis.questions.scenario.simulate import simulate
 from gxsim.traffic.run import run_traffic
 from gxsim.traffic.simulated import Traffic
 from gxsim.util.kernels.retransmission import (

@@ -5,7 +5,7 @@ import json
 import pytest
 
 import gxsim
-from gxsim.analysis.state.initial_state import build_unscheduled_state
+from gxsim.analysis.base.state.initial_state import build_unscheduled_state
 from gxsim.model.base.notes import NoteCode
 from gxsim.model.k8s.traces import Peer, TelemetryResource
 from gxsim.simulation.dependencies.name_matcher import build_matcher

@@ -4,7 +4,7 @@ import pytest
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.targets.judge import Status
+from gxsim.analysis.failures.targets.judge import Status
 from gxsim.model.base.notes import GapReason
 from tests.support import builders
 from tests.support.answers import screen

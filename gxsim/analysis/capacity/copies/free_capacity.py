@@ -11,8 +11,8 @@ from numpy.typing import NDArray
 from gxsim.analysis.capacity.copies.identical_replicas import attachable_copies, is_representative
 from gxsim.analysis.capacity.copies.preemption import admitted_templates
 from gxsim.analysis.fit.outcomes import Rescheduling
-from gxsim.analysis.placement.increments import Increment, Tenant
-from gxsim.analysis.placement.resource_measures import (
+from gxsim.analysis.fit.placement.increments import Increment, Tenant
+from gxsim.analysis.fit.placement.resource_measures import (
     REQUESTS,
     Amounts,
     MeasuredState,
@@ -23,7 +23,7 @@ from gxsim.analysis.placement.resource_measures import (
     compute_free_resources,
     find_pod_moves,
 )
-from gxsim.analysis.placement.unschedulable import limiting_reason
+from gxsim.analysis.fit.placement.unschedulable import limiting_reason
 from gxsim.kube.controllers.admission.admission import Admission, AdmissionError
 from gxsim.kube.controllers.volume.attach_detach import VolumeHolders
 from gxsim.kube.kubelet.image_disk import explain_disk_shortage, has_small_disks

@@ -4,9 +4,9 @@ from collections.abc import Sequence
 
 import numpy as np
 
+from gxsim.analysis.fit.placement.increments import Increment
+from gxsim.analysis.fit.placement.resource_measures import REQUESTS, RequestRewriter
 from gxsim.analysis.fit.placer import recreate
-from gxsim.analysis.placement.increments import Increment
-from gxsim.analysis.placement.resource_measures import REQUESTS, RequestRewriter
 from gxsim.kube.controllers.admission.admission import Admission, AdmissionError
 from gxsim.kube.scheduler import SchedulerProfile, trial_state
 from gxsim.kube.state import PENDING, ClusterState

@@ -7,15 +7,15 @@ from dataclasses import dataclass
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.analysis.base.runs.parallel import Nodes, map_failures
 from gxsim.analysis.capacity.copies.free_capacity import CapacityAfterFailures, SearchOptions, count_capacity
 from gxsim.analysis.capacity.copies.requested_increment import median_pod
 from gxsim.analysis.fit.checker import FitChecker
+from gxsim.analysis.fit.placement.increments import PodIncrement
+from gxsim.analysis.fit.placement.place import Placed
+from gxsim.analysis.fit.placement.pool_requests import measure_cluster
+from gxsim.analysis.fit.placement.resource_measures import REQUESTS
 from gxsim.analysis.fit.sampling import MAX_NODE_SETS, choose_node_sets
-from gxsim.analysis.placement.increments import PodIncrement
-from gxsim.analysis.placement.place import Placed
-from gxsim.analysis.placement.pool_requests import measure_cluster
-from gxsim.analysis.placement.resource_measures import REQUESTS
-from gxsim.analysis.runs.parallel import Nodes, map_failures
 from gxsim.kube.scheduler import SchedulerProfile
 from gxsim.kube.scheduler.skews import measure_skews
 from gxsim.kube.state import CPU, MEMORY, NO_OWNER, PENDING, ClusterState, owner_name, pod_top_owners

@@ -7,14 +7,14 @@ from pathlib import Path
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.placement.increments import (
+from gxsim.analysis.fit.placement.increments import (
     PodIncrement,
     ReplicaIncrement,
     StatefulSetIncrement,
     Tenant,
     find_pod_creators,
 )
-from gxsim.analysis.placement.place import Placed
+from gxsim.analysis.fit.placement.place import Placed
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.apiserver.admission_context import object_namespace
 from gxsim.kube.controllers.admission.observed_admission import apply_webhook_mutations

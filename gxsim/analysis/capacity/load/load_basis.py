@@ -7,7 +7,7 @@ from typing import NamedTuple
 import numpy as np
 
 from gxsim.analysis.capacity.load.load_placement import LoadPlacer
-from gxsim.analysis.edits.load import LoadScope
+from gxsim.analysis.fixes.edits.load import LoadScope
 from gxsim.kube.demand.supply import NO_ROW, CpuModel
 from gxsim.kube.state.usage import PodUsage
 from gxsim.simulation.results.overloads import Basis, Resource

@@ -12,6 +12,15 @@ from functools import cached_property
 from typing import TYPE_CHECKING
 
 from gxsim.analysis.base.assumed_load import find_assumed_load
+from gxsim.analysis.base.runs.failures import Failure, FailureKind, fail_nodes, node_failures, zone_failures
+from gxsim.analysis.base.runs.parallel import Nodes
+from gxsim.analysis.base.runs.runner import SimulationStart
+from gxsim.analysis.base.runs.work_budget import (
+    WORK_PER_DISPLACED_POD,
+    WorkBudget,
+    estimate_work,
+    skipped_failure_notes,
+)
 from gxsim.analysis.capacity.failure_cases import FailureCases
 from gxsim.analysis.capacity.load.load_basis import UsageSource, describe_basis, measure_coverage
 from gxsim.analysis.capacity.load.load_limits import (
@@ -34,21 +43,17 @@ from gxsim.analysis.capacity.load.load_result import (
     PathOutage,
 )
 from gxsim.analysis.capacity.load.path_outages import DownPaths, PathOutageFinder
-from gxsim.analysis.edits.edits import parse_edits
-from gxsim.analysis.edits.load import LoadScope, notes_on_load
-from gxsim.analysis.edits.revisions import Revision
+from gxsim.analysis.failures.outage.damage import Damage
+from gxsim.analysis.failures.outage.effects import Effect, Overloaded
+from gxsim.analysis.failures.outage.failure_sweep import FailureSweep
+from gxsim.analysis.fit.placement.place import Placed
 from gxsim.analysis.fit.sampling import choose_node_sets
-from gxsim.analysis.gaps.gaps import node_refs
-from gxsim.analysis.gaps.unknown_processes import notes_on_processes
+from gxsim.analysis.fixes.edits.edits import parse_edits
+from gxsim.analysis.fixes.edits.load import LoadScope, notes_on_load
+from gxsim.analysis.fixes.edits.revisions import Revision
 from gxsim.analysis.inputs.case import with_settled_hpas
-from gxsim.analysis.outage.damage import Damage
-from gxsim.analysis.outage.effects import Effect, Overloaded
-from gxsim.analysis.outage.failure_sweep import FailureSweep
-from gxsim.analysis.placement.place import Placed
-from gxsim.analysis.runs.failures import Failure, FailureKind, fail_nodes, node_failures, zone_failures
-from gxsim.analysis.runs.parallel import Nodes
-from gxsim.analysis.runs.runner import SimulationStart
-from gxsim.analysis.runs.work_budget import WORK_PER_DISPLACED_POD, WorkBudget, estimate_work, skipped_failure_notes
+from gxsim.analysis.inputs.gaps.gaps import node_refs
+from gxsim.analysis.inputs.gaps.unknown_processes import notes_on_processes
 from gxsim.kube.controllers.hpa.steady_state import find_steady_states
 from gxsim.kube.demand.workloads import get_demand
 from gxsim.kube.state import ClusterState
@@ -57,8 +62,8 @@ from gxsim.model.base.object_ref import ObjectRef
 from gxsim.simulation.results.overloads import Resource, Shortage
 
 if TYPE_CHECKING:
-    from gxsim.analysis.latency.highest_load import ObjectiveLimit
-    from gxsim.analysis.targets.suite import Suite
+    from gxsim.analysis.failures.targets.suite import Suite
+    from gxsim.analysis.questions.latency.highest_load import ObjectiveLimit
 RUNS_PER_FACTOR = 3  # the change of load, the baseline and the failure
 
 
@@ -120,9 +125,9 @@ def find_load_limits(
 
 def _find_objective_limits(placed: Placed, load: LoadLimits, suite: Suite) -> list[ObjectiveLimit]:
     """Search for each objective up to the first overload with all nodes up, or just beyond it."""
-    from gxsim.analysis.latency.highest_load import LoadSearch  # start-up time
-    from gxsim.analysis.latency.objectives import ObjectiveMeter
-    from gxsim.analysis.targets.exceptions import ExceptionTracker
+    from gxsim.analysis.failures.targets.exceptions import ExceptionTracker
+    from gxsim.analysis.questions.latency.highest_load import LoadSearch  # start-up time
+    from gxsim.analysis.questions.latency.objectives import ObjectiveMeter
 
     search = LoadSearch(ObjectiveMeter(placed.case, placed.state, exceptions=ExceptionTracker(suite)), load.scope)
     factors = FACTORS[: FACTORS.index(load.limits[NOW].factor) + 2]

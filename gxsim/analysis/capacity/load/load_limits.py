@@ -22,6 +22,9 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.analysis.base.runs.control_plane_failures import ControlPlaneFailures
+from gxsim.analysis.base.runs.failures import Failure, FailureKind, fail_nodes, zone_failures
+from gxsim.analysis.base.runs.parallel import Nodes
 from gxsim.analysis.capacity.failure_cases import FailureCases
 from gxsim.analysis.capacity.load.load_basis import MIN_COVERAGE, measure_coverage
 from gxsim.analysis.capacity.load.load_placement import LoadPlacement, LoadPlacer
@@ -38,14 +41,11 @@ from gxsim.analysis.capacity.load.load_result import (
     LoadOverload,
     OverloadedWorkload,
 )
-from gxsim.analysis.edits.load import LoadScope
 from gxsim.analysis.fit.sampling import choose_node_sets
-from gxsim.analysis.runs.control_plane_failures import ControlPlaneFailures
-from gxsim.analysis.runs.failures import Failure, FailureKind, fail_nodes, zone_failures
-from gxsim.analysis.runs.parallel import Nodes
-from gxsim.analysis.utilisation.extrapolation import CapacityRange, find_capacity_range
-from gxsim.analysis.utilisation.meter import has_load
-from gxsim.analysis.utilisation.table import Limit, Utilisation
+from gxsim.analysis.fit.utilisation.extrapolation import CapacityRange, find_capacity_range
+from gxsim.analysis.fit.utilisation.meter import has_load
+from gxsim.analysis.fit.utilisation.table import Limit, Utilisation
+from gxsim.analysis.fixes.edits.load import LoadScope
 from gxsim.kube.demand.supply import NO_ROW
 from gxsim.kube.state import CPU, PENDING, ClusterState
 from gxsim.loader.case import Case

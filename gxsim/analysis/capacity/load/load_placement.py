@@ -15,13 +15,13 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.edits.load import LoadScope
+from gxsim.analysis.base.runs.parallel import Nodes
 from gxsim.analysis.fit.checker import FitChecker
 from gxsim.analysis.fit.displaced_pods import is_pinned_to_nodes, is_reschedulable
 from gxsim.analysis.fit.outcomes import Rescheduling, state_for_autoscalers
-from gxsim.analysis.runs.parallel import Nodes
-from gxsim.analysis.utilisation.meter import TODAY, LoadMeter
-from gxsim.analysis.utilisation.table import Load, Pods, Utilisation
+from gxsim.analysis.fit.utilisation.meter import TODAY, LoadMeter
+from gxsim.analysis.fit.utilisation.table import Load, Pods, Utilisation
+from gxsim.analysis.fixes.edits.load import LoadScope
 from gxsim.kube.controllers.admission.admission import AdmissionError
 from gxsim.kube.controllers.hpa.steady_state import SettledHpa, find_steady_states
 from gxsim.kube.demand.supply import NO_ROW, CpuModel
@@ -36,8 +36,8 @@ from gxsim.model.spec.model import Model
 from gxsim.simulation.reasons.pools import decisive_refusal
 from gxsim.simulation.results.overloads import Bottleneck, Shortage
 from gxsim.util.rng import Streams
-lazy from gxsim.analysis.placement.later_pods import find_autoscaled_workloads
-lazy from gxsim.analysis.placement.scale_up import ReplicaFactory
+lazy from gxsim.analysis.fit.placement.later_pods import find_autoscaled_workloads
+lazy from gxsim.analysis.fit.placement.scale_up import ReplicaFactory
 
 CACHED_PLACEMENTS = 3  # each holds a copy of the state
 

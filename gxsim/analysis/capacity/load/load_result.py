@@ -6,13 +6,13 @@ from math import inf
 from typing import TYPE_CHECKING, Annotated, NamedTuple
 
 from gxsim.analysis.base.assumed_load import AssumedLoad, Assumption
+from gxsim.analysis.base.runs.failures import Failure, FailureKind
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.capacity.load.load_basis import MIN_COVERAGE, LoadBasis
-from gxsim.analysis.edits.load import LoadScope
-from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.remediation.propose import propose_for_overload
-from gxsim.analysis.runs.failures import Failure, FailureKind
-from gxsim.analysis.utilisation.extrapolation import CapacityRange
+from gxsim.analysis.fit.utilisation.extrapolation import CapacityRange
+from gxsim.analysis.fixes.edits.load import LoadScope
+from gxsim.analysis.fixes.remediation.proposal import Proposal
+from gxsim.analysis.fixes.remediation.propose import propose_for_overload
 from gxsim.model.base.notes import Note
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Row, Table, TableSchema
@@ -20,8 +20,8 @@ from gxsim.simulation.reasons import Reason
 from gxsim.simulation.results.overloads import Basis, Bottleneck, Resource, Shortage
 
 if TYPE_CHECKING:
-    from gxsim.analysis.latency.highest_load import ObjectiveLimit
-    from gxsim.analysis.outage.damage import Damage
+    from gxsim.analysis.failures.outage.damage import Damage
+    from gxsim.analysis.questions.latency.highest_load import ObjectiveLimit
 
 NOW, N_MINUS_1, ZONE_DOWN = "now", "n-1", "zone"
 # The factors that are tried, a few percent apart. A search works with their indices.

@@ -8,14 +8,14 @@ from collections.abc import Iterator, Mapping, Sequence
 from functools import cached_property
 from typing import NamedTuple
 
+from gxsim.analysis.base.runs.failures import Failure
+from gxsim.analysis.base.runs.runner import SimulationStart
+from gxsim.analysis.base.runs.work_budget import WorkBudget
 from gxsim.analysis.capacity.load.load_result import PathOutage
-from gxsim.analysis.outage.damage import Damage
-from gxsim.analysis.outage.effects import Effect
-from gxsim.analysis.outage.failure_sweep import FailureSweep
-from gxsim.analysis.runs.failures import Failure
-from gxsim.analysis.runs.runner import SimulationStart
-from gxsim.analysis.runs.work_budget import WorkBudget
-from gxsim.analysis.utilisation.meter import LoadMeter
+from gxsim.analysis.failures.outage.damage import Damage
+from gxsim.analysis.failures.outage.effects import Effect
+from gxsim.analysis.failures.outage.failure_sweep import FailureSweep
+from gxsim.analysis.fit.utilisation.meter import LoadMeter
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.spec.dependencies import DEGRADES
 from gxsim.simulation.dependencies.graph import CHANNEL, PATH, Vertex

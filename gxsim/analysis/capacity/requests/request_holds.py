@@ -8,7 +8,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.analysis.capacity.requests.container_requests import DAY_S, MARGIN
-from gxsim.analysis.gaps.vpa_gaps import find_active_vpas
+from gxsim.analysis.inputs.gaps.vpa_gaps import find_active_vpas
 from gxsim.kube.apiserver.pod_requests import containers, qos_class
 from gxsim.kube.datastores.container_settings import SettingsReader
 from gxsim.loader.case import Case

@@ -9,13 +9,13 @@ from gxsim.analysis.base.patch import Patch
 from gxsim.analysis.capacity.requests.container_requests import MEBIBYTE, Requests, propose_requests
 from gxsim.analysis.capacity.requests.request_advice import RESOURCES, UsageAdviceRow, request_advice
 from gxsim.analysis.capacity.requests.request_holds import Hold, HoldReason, RequestHolds
-from gxsim.analysis.edits.lookup import WORKLOADS
+from gxsim.analysis.fit.placement.place import Placed
+from gxsim.analysis.fixes.edits.lookup import WORKLOADS
+from gxsim.analysis.fixes.remediation.changes import ValueChange
+from gxsim.analysis.fixes.remediation.patches import has_unsafe_surge, template_spec
+from gxsim.analysis.fixes.remediation.plan import WorkloadFixes
+from gxsim.analysis.fixes.remediation.safety import check_edit
 from gxsim.analysis.inputs.edit import Edit
-from gxsim.analysis.placement.place import Placed
-from gxsim.analysis.remediation.changes import ValueChange
-from gxsim.analysis.remediation.patches import has_unsafe_surge, template_spec
-from gxsim.analysis.remediation.plan import WorkloadFixes
-from gxsim.analysis.remediation.safety import check_edit
 from gxsim.kube.demand.containers import long_running_containers
 from gxsim.kube.state.usage import UsageCoverage, usage_coverage
 from gxsim.loader.case import Case

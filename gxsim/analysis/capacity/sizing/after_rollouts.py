@@ -11,18 +11,18 @@ from typing import Annotated
 
 import numpy as np
 
-from gxsim.analysis.buying.buyer import NodeBuyer, OfferMask
-from gxsim.analysis.buying.market import Counts, NodeMarket, weigh_nodes
-from gxsim.analysis.buying.offers import Offers
-from gxsim.analysis.buying.trial_nodes import add_offered_nodes, find_accepting_offers
+from gxsim.analysis.base.runs.work_budget import SWEEP_WORK, WorkBudget
 from gxsim.analysis.capacity.large_pods import LARGE_SHARE, measure_pod_shares, name_original, raise_priority
 from gxsim.analysis.capacity.sizing.mix_table import MixRow
+from gxsim.analysis.fit.buying.buyer import NodeBuyer, OfferMask
+from gxsim.analysis.fit.buying.market import Counts, NodeMarket, weigh_nodes
+from gxsim.analysis.fit.buying.offers import Offers
+from gxsim.analysis.fit.buying.trial_nodes import add_offered_nodes, find_accepting_offers
 from gxsim.analysis.fit.checker import FitChecker
 from gxsim.analysis.fit.displaced_pods import belongs_to_node, is_pinned_to_nodes
 from gxsim.analysis.fit.outcomes import PendingPods
 from gxsim.analysis.fit.placer import PodPlacer
 from gxsim.analysis.fit.sampling import FailureTolerance, enumerate_failures
-from gxsim.analysis.runs.work_budget import SWEEP_WORK, WorkBudget
 from gxsim.kube.controllers.volume.ephemeral_claims import create_trial_pod
 from gxsim.kube.scheduler import SchedulerProfile, trial_state
 from gxsim.kube.state import ClusterState

@@ -4,7 +4,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
-from gxsim.analysis.edits.replica_growth import Key
+from gxsim.analysis.fixes.edits.replica_growth import Key
 from gxsim.kube.apiserver.quota import parse_quota
 from gxsim.loader.case import Case
 from gxsim.loader.snapshot.missing_nodes import FINISHED

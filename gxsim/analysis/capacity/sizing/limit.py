@@ -8,16 +8,16 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.buying.offers import Offers
+from gxsim.analysis.base.state.entry_nodes import find_entry_nodes
+from gxsim.analysis.fit.buying.offers import Offers
 from gxsim.analysis.fit.checker import find_shortage, reschedule_stranded_pods
 from gxsim.analysis.fit.displaced_pods import belongs_to_node, can_be_emptied, is_replica_host
 from gxsim.analysis.fit.outcomes import PendingPods
+from gxsim.analysis.fit.placement.place import place_case
 from gxsim.analysis.fit.placer import recreate
 from gxsim.analysis.fit.sampling import FailureTolerance
-from gxsim.analysis.placement.place import place_case
-from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.remediation.spread_settings import propose_settings
-from gxsim.analysis.state.entry_nodes import find_entry_nodes
+from gxsim.analysis.fixes.remediation.proposal import Proposal
+from gxsim.analysis.fixes.remediation.spread_settings import propose_settings
 from gxsim.kube.controllers.node.node_lifecycle import UNREACHABLE_KEY
 from gxsim.kube.scheduler import Framework, SchedulerProfile, place, trial_state
 from gxsim.kube.scheduler.plugins.node_resources_fit import NodeResourcesFit

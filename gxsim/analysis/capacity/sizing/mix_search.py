@@ -12,9 +12,7 @@ from itertools import islice
 
 import numpy as np
 
-from gxsim.analysis.buying.buyer import NodeBuyer, OfferMask, ReserveCut
-from gxsim.analysis.buying.market import Counts, NodeMarket
-from gxsim.analysis.buying.offers import Offers
+from gxsim.analysis.base.runs.parallel import Nodes
 from gxsim.analysis.capacity.sizing.repacking import (
     MAX_PACKINGS,
     extra_node_steps,
@@ -22,15 +20,17 @@ from gxsim.analysis.capacity.sizing.repacking import (
     group_equivalent_nodes,
     unbind_movable_pods,
 )
+from gxsim.analysis.fit.buying.buyer import NodeBuyer, OfferMask, ReserveCut
+from gxsim.analysis.fit.buying.market import Counts, NodeMarket
+from gxsim.analysis.fit.buying.offers import Offers
 from gxsim.analysis.fit.checker import FitChecker, find_shortage, reschedule_stranded_pods
 from gxsim.analysis.fit.displaced_pods import NodeDisruption
 from gxsim.analysis.fit.outcomes import PendingPods
 from gxsim.analysis.fit.packing.groups import Floats, Ints, PackingProblem, build_packing_problem
 from gxsim.analysis.fit.packing.kinds import MAX_GREEDY_PODS, MixChecker
 from gxsim.analysis.fit.packing.mixes import COST_TOLERANCE, TOLERANCE, Cut, MixSolver
+from gxsim.analysis.fit.placement.place import Placed, place_case
 from gxsim.analysis.fit.sampling import MAX_CHECKED_FAILURES, FailureTolerance, enumerate_failures
-from gxsim.analysis.placement.place import Placed, place_case
-from gxsim.analysis.runs.parallel import Nodes
 from gxsim.kube.state import CPU, ClusterState
 from gxsim.util.progress import SIMULATE, step
 

@@ -4,7 +4,7 @@ from __future__ import annotations  # so that users can read signatures without 
 
 from typing import Annotated
 
-from gxsim.analysis.placement.cost import Currency, MonthlyCost
+from gxsim.analysis.fit.placement.cost import Currency, MonthlyCost
 from gxsim.model.base.table import Row, TableSchema
 
 

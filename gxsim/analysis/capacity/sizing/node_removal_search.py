@@ -14,29 +14,34 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.buying.trial_nodes import add_copies
+from gxsim.analysis.base.runs.parallel import Nodes
+from gxsim.analysis.base.runs.work_budget import DEFAULT_WORK, WorkBudget, estimate_work
+from gxsim.analysis.base.state.pdb_eviction import eviction_blocker
 from gxsim.analysis.capacity.feasibility import find_overload, find_unattached_pods
 from gxsim.analysis.capacity.future_pods import describe_lost_capacity, explain_next_pods
 from gxsim.analysis.capacity.reserves import NO_RESERVES, RemovalGuard, Reserves
 from gxsim.analysis.capacity.sizing.orders import CheckedPlan, OrderScreen
 from gxsim.analysis.capacity.sizing.repacking import COST_ROUNDING, ConsolidationSearch
 from gxsim.analysis.capacity.sizing.verification import SavingsVerifier, SavingVerification, SavingViolation
-from gxsim.analysis.drain.node_removal import describe_data_loss, describe_obstacle, find_running_jobs, judge_removal
-from gxsim.analysis.edits.edits import join_edits, parse_edits
-from gxsim.analysis.edits.revisions import Revision
+from gxsim.analysis.failures.outage.effects import Effect
+from gxsim.analysis.fit.buying.trial_nodes import add_copies
 from gxsim.analysis.fit.checker import FitChecker, find_shortage
 from gxsim.analysis.fit.displaced_pods import NodeDisruption, belongs_to_node, can_be_emptied
 from gxsim.analysis.fit.orders import OrderTrial
 from gxsim.analysis.fit.outcomes import PendingPods, nodes_out_of_memory
 from gxsim.analysis.fit.packing.groups import Floats, PackingProblem
+from gxsim.analysis.fit.placement.movable import find_removable_nodes
+from gxsim.analysis.fit.placement.starved_pods import find_cpu_shortages
 from gxsim.analysis.fit.sampling import FailureTolerance
+from gxsim.analysis.fixes.edits.edits import join_edits, parse_edits
+from gxsim.analysis.fixes.edits.revisions import Revision
 from gxsim.analysis.inputs.input_summary import rejected_pods_table
-from gxsim.analysis.outage.effects import Effect
-from gxsim.analysis.placement.movable import find_removable_nodes
-from gxsim.analysis.placement.starved_pods import find_cpu_shortages
-from gxsim.analysis.runs.parallel import Nodes
-from gxsim.analysis.runs.work_budget import DEFAULT_WORK, WorkBudget, estimate_work
-from gxsim.analysis.state.pdb_eviction import eviction_blocker
+from gxsim.analysis.questions.drain.node_removal import (
+    describe_data_loss,
+    describe_obstacle,
+    find_running_jobs,
+    judge_removal,
+)
 from gxsim.kube.controllers.admission.admission import Admission, AdmissionError, find_webhook_denial
 from gxsim.kube.controllers.admission.observed_admission import apply_webhook_mutations, find_observed_denial
 from gxsim.kube.scheduler import Framework, trial_state

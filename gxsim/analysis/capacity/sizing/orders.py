@@ -12,19 +12,19 @@ from typing import Annotated, NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.buying.buyer import Expansion, NodeBuyer, OfferMask
-from gxsim.analysis.buying.market import Counts, NodeMarket, weigh_nodes
-from gxsim.analysis.buying.offers import Offers
+from gxsim.analysis.base.runs.parallel import Nodes
+from gxsim.analysis.base.runs.work_budget import WorkBudget
 from gxsim.analysis.capacity.sizing.mix_table import MixRow
+from gxsim.analysis.fit.buying.buyer import Expansion, NodeBuyer, OfferMask
+from gxsim.analysis.fit.buying.market import Counts, NodeMarket, weigh_nodes
+from gxsim.analysis.fit.buying.offers import Offers
 from gxsim.analysis.fit.checker import FitChecker, find_shortage, reschedule_stranded_pods
 from gxsim.analysis.fit.displaced_pods import NodeDisruption
 from gxsim.analysis.fit.orders import OrderTrial, count_by_workload
 from gxsim.analysis.fit.outcomes import PendingPods
 from gxsim.analysis.fit.packing.groups import PackingProblem
+from gxsim.analysis.fit.placement.place import Placed, place_case
 from gxsim.analysis.fit.sampling import MAX_CHECKED_FAILURES, FailureTolerance, enumerate_failures
-from gxsim.analysis.placement.place import Placed, place_case
-from gxsim.analysis.runs.parallel import Nodes
-from gxsim.analysis.runs.work_budget import WorkBudget
 from gxsim.kube.scheduler import SchedulerProfile
 from gxsim.kube.state import ClusterState
 from gxsim.model.base.table import Row, Table, TableSchema

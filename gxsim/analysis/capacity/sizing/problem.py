@@ -14,10 +14,6 @@ import numpy as np
 from msgspec import structs
 from numpy.typing import NDArray
 
-from gxsim.analysis.buying.buyer import NodeBuyer, ReserveCut
-from gxsim.analysis.buying.market import Counts, NodeMarket, price_nodes, weigh_nodes
-from gxsim.analysis.buying.offers import Offer, Offers, build_offers, strip_nodes, with_network_disks
-from gxsim.analysis.buying.replaced_pool import build_pool_offers
 from gxsim.analysis.capacity.changes import scale_to_recorded_peak
 from gxsim.analysis.capacity.pool_limits import POOL_LIMITS, PoolLimits
 from gxsim.analysis.capacity.raised_quotas import raise_rejecting_quotas
@@ -47,20 +43,24 @@ from gxsim.analysis.capacity.sizing.unhelped_pods import (
     find_lacking_workloads,
 )
 from gxsim.analysis.capacity.spare_replicas import RedundancySaving
-from gxsim.analysis.edits.stalled_rollouts import finish_stalled_rollouts
+from gxsim.analysis.fit.buying.buyer import NodeBuyer, ReserveCut
+from gxsim.analysis.fit.buying.market import Counts, NodeMarket, price_nodes, weigh_nodes
+from gxsim.analysis.fit.buying.offers import Offer, Offers, build_offers, strip_nodes, with_network_disks
+from gxsim.analysis.fit.buying.replaced_pool import build_pool_offers
 from gxsim.analysis.fit.checker import find_shortage, reschedule_stranded_pods
 from gxsim.analysis.fit.displaced_pods import belongs_to_node
 from gxsim.analysis.fit.outcomes import PendingPods
 from gxsim.analysis.fit.packing.groups import Floats, PackingProblem, build_packing_problem
 from gxsim.analysis.fit.packing.kinds import is_pinned
 from gxsim.analysis.fit.packing.mixes import COST_TOLERANCE
+from gxsim.analysis.fit.placement.place import Placed, place_case
+from gxsim.analysis.fit.placement.replacement_admission import find_rejected_replacements
+from gxsim.analysis.fit.placement.reserves import find_hidden_pools
+from gxsim.analysis.fit.placement.scattered_capacity import ClearingMoves
+from gxsim.analysis.fit.placement.unschedulable import explain_denial
 from gxsim.analysis.fit.sampling import FailureTolerance
+from gxsim.analysis.fixes.edits.stalled_rollouts import finish_stalled_rollouts
 from gxsim.analysis.inputs.input_summary import rejected_pods_table
-from gxsim.analysis.placement.place import Placed, place_case
-from gxsim.analysis.placement.replacement_admission import find_rejected_replacements
-from gxsim.analysis.placement.reserves import find_hidden_pools
-from gxsim.analysis.placement.scattered_capacity import ClearingMoves
-from gxsim.analysis.placement.unschedulable import explain_denial
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.scheduler.registry import enabled_filters
@@ -81,8 +81,8 @@ lazy from gxsim.analysis.capacity.sizing.node_removal_search import RemovalPlan,
 lazy from gxsim.analysis.capacity.sizing.surplus import SizedCluster, SurplusSearch
 lazy from gxsim.analysis.capacity.sizing.surplus_rows import count_nodes, find_enlarged_pools, split_idle
 lazy from gxsim.analysis.capacity.sizing.verification import SavingsVerifier, SavingVerification
-lazy from gxsim.analysis.drain.node_removal import find_running_jobs
-lazy from gxsim.analysis.placement.scale_down import SCALE_DOWN, find_kept_nodes
+lazy from gxsim.analysis.fit.placement.scale_down import SCALE_DOWN, find_kept_nodes
+lazy from gxsim.analysis.questions.drain.node_removal import find_running_jobs
 
 NO_ZONE = "no node and no shape has a zone"
 MAX_RESERVE_SEARCHES = 8  # each follows the pods that the new nodes of the last have drawn from other pools

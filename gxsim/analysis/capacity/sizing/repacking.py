@@ -9,13 +9,13 @@ from typing import NamedTuple
 
 import numpy as np
 
+from gxsim.analysis.base.state.initial_state import build_unscheduled_state
 from gxsim.analysis.fit.displaced_pods import NodeDisruption, belongs_to_node, is_reschedulable
 from gxsim.analysis.fit.packing.groups import Floats, Ints, PackingProblem, build_packing_problem
 from gxsim.analysis.fit.packing.kinds import MAX_KINDS, MixChecker, is_pinned
 from gxsim.analysis.fit.packing.mixes import MixSolver
 from gxsim.analysis.fit.placer import recreate
 from gxsim.analysis.fit.sampling import FailureTolerance
-from gxsim.analysis.state.initial_state import build_unscheduled_state
 from gxsim.kube.scheduler import place, trial_state
 from gxsim.kube.state import PENDING, ClusterState
 from gxsim.loader.case import Case

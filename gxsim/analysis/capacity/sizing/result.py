@@ -11,12 +11,9 @@ from typing import TYPE_CHECKING, Annotated, Any
 import numpy as np
 from msgspec import Struct, structs
 
-from gxsim.analysis.after.final_state import FinalState
 from gxsim.analysis.base.fix_table import FIXES
 from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
-from gxsim.analysis.buying.market import Counts
-from gxsim.analysis.buying.offers import Offer, Offers
 from gxsim.analysis.capacity.demand import RequestTotal
 from gxsim.analysis.capacity.feasibility import find_unattached_pods
 from gxsim.analysis.capacity.large_pods import PreemptionSaving
@@ -30,21 +27,24 @@ from gxsim.analysis.capacity.sizing.mix_search import MixSearchResult
 from gxsim.analysis.capacity.sizing.mix_table import MIXES, MixRow
 from gxsim.analysis.capacity.sizing.surplus_tables import NODE_COUNT, IdlePartRow, NodeCountRow, charge_large_pods
 from gxsim.analysis.capacity.spare_replicas import RedundancySaving
-from gxsim.analysis.edits.demand_growth import AddedDemand
-from gxsim.analysis.edits.replica_growth import ReplicaCap
+from gxsim.analysis.failures.after.final_state import FinalState
+from gxsim.analysis.fit.buying.market import Counts
+from gxsim.analysis.fit.buying.offers import Offer, Offers
 from gxsim.analysis.fit.checker import reschedule_stranded_pods
 from gxsim.analysis.fit.displaced_pods import belongs_to_node, is_pinned_to_nodes
 from gxsim.analysis.fit.outcomes import PendingPods
+from gxsim.analysis.fit.placement.cost import CostRow
+from gxsim.analysis.fit.placement.devices import DeviceRow, build_device_table
+from gxsim.analysis.fit.placement.local_images import notes_on_images
+from gxsim.analysis.fit.placement.place import BATCH_KINDS, Placed, place_case
+from gxsim.analysis.fit.placement.price_basis import PriceBasis
+from gxsim.analysis.fit.placement.required_quotas import RequiredQuotas, find_required_quotas
+from gxsim.analysis.fit.placement.reserves import ReserveCheck, ReserveLevel
 from gxsim.analysis.fit.sampling import FailureTolerance, enumerate_failures
+from gxsim.analysis.fit.utilisation.extrapolation import CapacityRange
+from gxsim.analysis.fixes.edits.demand_growth import AddedDemand
+from gxsim.analysis.fixes.edits.replica_growth import ReplicaCap
 from gxsim.analysis.inputs.input_summary import InputSummary
-from gxsim.analysis.placement.cost import CostRow
-from gxsim.analysis.placement.devices import DeviceRow, build_device_table
-from gxsim.analysis.placement.local_images import notes_on_images
-from gxsim.analysis.placement.place import BATCH_KINDS, Placed, place_case
-from gxsim.analysis.placement.price_basis import PriceBasis
-from gxsim.analysis.placement.required_quotas import RequiredQuotas, find_required_quotas
-from gxsim.analysis.placement.reserves import ReserveCheck, ReserveLevel
-from gxsim.analysis.utilisation.extrapolation import CapacityRange
 from gxsim.errors import ScenarioError
 from gxsim.kube.state import ClusterState, pod_workload_key
 from gxsim.kube.state.selection import pods_on_nodes
@@ -70,10 +70,10 @@ if TYPE_CHECKING:  # These import the simulator, which a growth forecast does no
     from gxsim.analysis.capacity.sizing.orders import OrderCheck
     from gxsim.analysis.capacity.sizing.unhelped_pods import BlockedReplacementRow
     from gxsim.analysis.capacity.sizing.verification import SavingVerification, SavingViolation
-    from gxsim.analysis.placement.scale_down import ScaleDownRow
-    from gxsim.analysis.placement.scattered_capacity import ClearingMoves
-    from gxsim.analysis.remediation.plan import PatchPlan
-    from gxsim.analysis.remediation.proposal import Proposal
+    from gxsim.analysis.fit.placement.scale_down import ScaleDownRow
+    from gxsim.analysis.fit.placement.scattered_capacity import ClearingMoves
+    from gxsim.analysis.fixes.remediation.plan import PatchPlan
+    from gxsim.analysis.fixes.remediation.proposal import Proposal
 
 SCHEDULED, PACKED, NEXT, REMOVED = "scheduler", "packing", "next best", "remove"
 REMOVED_IF_PACKED, PREEMPTING = "remove if packed", "preemption"

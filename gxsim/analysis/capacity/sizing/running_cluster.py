@@ -7,10 +7,10 @@ the pods that growth, an edit or the peak adds are left to the scheduler, which 
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 
-from gxsim.analysis.buying.offers import Offers
+from gxsim.analysis.fit.buying.offers import Offers
 from gxsim.analysis.fit.displaced_pods import belongs_to_node
-from gxsim.analysis.overlay.state_overlay import as_snapshot_case
-from gxsim.analysis.placement.place import Placed
+from gxsim.analysis.fit.placement.place import Placed
+from gxsim.analysis.fixes.overlay.state_overlay import as_snapshot_case
 from gxsim.kube.state import ClusterState, pod_workload_key
 from gxsim.loader.case import Case
 from gxsim.loader.snapshot.missing_nodes import unbind

@@ -20,8 +20,8 @@ def size_for_node_failure(
     from gxsim.analysis.capacity.changes import daemon_sets_first
     from gxsim.analysis.capacity.reserves import NO_RESERVES, Reserves
     from gxsim.analysis.capacity.sizing.problem import SizingProblem
+    from gxsim.analysis.failures.targets.suite import resolve_suite
     from gxsim.analysis.fit.sampling import FailureTolerance
-    from gxsim.analysis.targets.suite import resolve_suite
 
     reserves = Reserves.from_suite(resolve_suite(case, None)) if with_reserves else NO_RESERVES
     try:

@@ -3,15 +3,15 @@
 from collections.abc import Iterator, Sequence
 from functools import partial
 
-from gxsim.analysis.buying.buyer import Expansion
-from gxsim.analysis.buying.market import Counts
-from gxsim.analysis.buying.offers import Offer, Offers, build_offers
 from gxsim.analysis.capacity.pool_response import let_pools_respond
 from gxsim.analysis.capacity.sizing.orders import OrderScreen
 from gxsim.analysis.capacity.spare_replicas import SpareReplicas
+from gxsim.analysis.fit.buying.buyer import Expansion
+from gxsim.analysis.fit.buying.market import Counts
+from gxsim.analysis.fit.buying.offers import Offer, Offers, build_offers
 from gxsim.analysis.fit.checker import reschedule_stranded_pods
 from gxsim.analysis.fit.outcomes import PendingPods
-from gxsim.analysis.placement.place import place_case
+from gxsim.analysis.fit.placement.place import place_case
 from gxsim.kube.node_pools.capacity import ClusterTotals, PoolUsage
 from gxsim.kube.state import ClusterState
 from gxsim.loader.case import Case

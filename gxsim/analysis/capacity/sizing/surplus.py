@@ -23,8 +23,8 @@ from gxsim.analysis.fit.checker import FitChecker
 from gxsim.analysis.fit.displaced_pods import NodeDisruption, find_staying_pod, is_replica_host
 from gxsim.analysis.fit.outcomes import PendingPods
 from gxsim.analysis.fit.packing.groups import Floats
+from gxsim.analysis.fit.placement.movable import explain_permanent_nodes
 from gxsim.analysis.fit.sampling import FailureTolerance, enumerate_failures, list_pool_failures
-from gxsim.analysis.placement.movable import explain_permanent_nodes
 from gxsim.kube.scheduler import SchedulerProfile, trial_state
 from gxsim.kube.scheduler.registry import enabled_filters
 from gxsim.kube.state import ClusterState, pod_workload_key

@@ -23,10 +23,10 @@ from gxsim.analysis.capacity.sizing.surplus_tables import (
     NodeCountRow,
 )
 from gxsim.analysis.fit.displaced_pods import belongs_to_node, can_be_emptied
-from gxsim.analysis.placement.blocker_labels import constraint_label, resource_label
-from gxsim.analysis.placement.cost import summarise_cost
-from gxsim.analysis.placement.place import Placed
-from gxsim.analysis.placement.totals import NodeCharges
+from gxsim.analysis.fit.placement.blocker_labels import constraint_label, resource_label
+from gxsim.analysis.fit.placement.cost import summarise_cost
+from gxsim.analysis.fit.placement.place import Placed
+from gxsim.analysis.fit.placement.totals import NodeCharges
 from gxsim.kube.state import ClusterState
 from gxsim.kube.state.selection import pods_on_nodes
 from gxsim.loader.node_pools.membership import Pool, find_pools, name_pools

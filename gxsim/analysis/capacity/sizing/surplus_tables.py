@@ -7,7 +7,7 @@ from typing import Annotated
 from msgspec import structs
 
 from gxsim.analysis.capacity.large_pods import PreemptionSaving
-from gxsim.analysis.placement.cost import Currency
+from gxsim.analysis.fit.placement.cost import Currency
 from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.util.units import counted, listed
 

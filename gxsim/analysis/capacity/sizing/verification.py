@@ -10,27 +10,27 @@ from enum import Enum, StrEnum, auto
 from functools import cached_property
 from typing import Annotated, NamedTuple
 
+from gxsim.analysis.base.runs.failures import MAX_WARM_UP_S, Failure, zone_failures
+from gxsim.analysis.base.runs.runner import SimulationStart
+from gxsim.analysis.base.runs.work_budget import SWEEP_WORK, WorkBudget
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.capacity.reserves import Reserves
-from gxsim.analysis.edits.stand_ins import is_stand_in
+from gxsim.analysis.failures.outage.comparison import Exemption, SweepImpacts, Tolerance, compare_sweeps
+from gxsim.analysis.failures.outage.damage import Damage
+from gxsim.analysis.failures.outage.effects import Effect, Overloaded
+from gxsim.analysis.failures.outage.failure_sweep import MAX_EXHAUSTIVE, FailureSweep
+from gxsim.analysis.failures.outage.impact import Impact
+from gxsim.analysis.failures.outage.observed_run import ObservedRun
+from gxsim.analysis.failures.outage.ongoing_outages import find_down_workloads, find_ongoing_outages
+from gxsim.analysis.failures.outage.out_of_memory import detect_out_of_memory
+from gxsim.analysis.failures.outage.overloads import overload_impacts
+from gxsim.analysis.failures.targets.judge import Judge, Judgement, Status, disruption_of
+from gxsim.analysis.failures.targets.suite import Suite
 from gxsim.analysis.fit.sampling import FailureTolerance
+from gxsim.analysis.fixes.edits.stand_ins import is_stand_in
 from gxsim.analysis.inputs.case import with_settled_hpas, without_autoscaling
 from gxsim.analysis.inputs.input_summary import summarise_input
 from gxsim.analysis.inputs.replay_case import ReplayPeriod, choose_replay_period, prepare_replay
-from gxsim.analysis.outage.comparison import Exemption, SweepImpacts, Tolerance, compare_sweeps
-from gxsim.analysis.outage.damage import Damage
-from gxsim.analysis.outage.effects import Effect, Overloaded
-from gxsim.analysis.outage.failure_sweep import MAX_EXHAUSTIVE, FailureSweep
-from gxsim.analysis.outage.impact import Impact
-from gxsim.analysis.outage.observed_run import ObservedRun
-from gxsim.analysis.outage.ongoing_outages import find_down_workloads, find_ongoing_outages
-from gxsim.analysis.outage.out_of_memory import detect_out_of_memory
-from gxsim.analysis.outage.overloads import overload_impacts
-from gxsim.analysis.runs.failures import MAX_WARM_UP_S, Failure, zone_failures
-from gxsim.analysis.runs.runner import SimulationStart
-from gxsim.analysis.runs.work_budget import SWEEP_WORK, WorkBudget
-from gxsim.analysis.targets.judge import Judge, Judgement, Status, disruption_of
-from gxsim.analysis.targets.suite import Suite
 from gxsim.errors import ScenarioError
 from gxsim.kube.state import ClusterState
 from gxsim.kube.state.usage import find_worst_overuse
@@ -41,7 +41,7 @@ from gxsim.model.spec.suite import Disruption
 from gxsim.simulation.results.overloads import Bottleneck, Shortage
 from gxsim.simulation.results.replay import USAGE_GAPS
 from gxsim.util.units import counted, human_duration, listed
-lazy from gxsim.analysis.targets.assessment import judge_disks, needs_run
+lazy from gxsim.analysis.failures.targets.assessment import judge_disks, needs_run
 
 # Assumed: on other nodes, a violation that exists today may last this much longer through timing alone.
 OTHER_NODES_NOISE = Tolerance(120.0)
@@ -279,7 +279,7 @@ class CheckedCluster:
 
     @cached_property
     def _in_upgrade(self) -> Check:
-        from gxsim.analysis.drain.targets import judge_upgrade  # start-up time
+        from gxsim.analysis.questions.drain.targets import judge_upgrade  # start-up time
 
         upgrade = judge_upgrade(self.peak.case, self.judge)
         violations = [*_find_violations(Situation.DRAIN, upgrade.judgements)]
@@ -289,7 +289,7 @@ class CheckedCluster:
 
     @cached_property
     def _in_replay(self) -> Check:
-        from gxsim.analysis.scenario.replay import replay  # start-up time
+        from gxsim.analysis.questions.scenario.replay import replay  # start-up time
 
         case = replace(self.case, scenario=replace(self.case.scenario, faults=(), expect=()))
         result = replay(prepare_replay(case, self._period))

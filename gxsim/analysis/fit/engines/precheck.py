@@ -6,9 +6,9 @@ from dataclasses import replace
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.analysis.base.runs.parallel import Nodes
 from gxsim.analysis.fit.displaced_pods import list_reschedulable_pods, repels_beyond_node
 from gxsim.analysis.fit.engines.trial import mask_surviving
-from gxsim.analysis.runs.parallel import Nodes
 from gxsim.kube.scheduler import Framework, SchedulerProfile
 from gxsim.kube.scheduler.nodes import NodeTable
 from gxsim.kube.scheduler.plugins.pod_topology_spread import PodTopologySpread

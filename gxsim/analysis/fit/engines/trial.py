@@ -12,9 +12,9 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.analysis.base.runs.parallel import Nodes
 from gxsim.analysis.fit.displaced_pods import NodeDisruption, list_eviction_waves, stays_terminating
 from gxsim.analysis.fit.placer import PodPlacer
-from gxsim.analysis.runs.parallel import Nodes
 from gxsim.kube.state import PENDING, ClusterState
 from gxsim.kube.state.columns import LONG_AGO_S
 from gxsim.model.k8s.pod import PodTemplate

@@ -11,10 +11,10 @@ from itertools import product
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.analysis.base.runs.parallel import Nodes
 from gxsim.analysis.fit.packing.binding import TargetCounts
 from gxsim.analysis.fit.packing.groups import Floats, InterchangeablePods, Ints, PackingProblem
 from gxsim.analysis.fit.packing.program import LinearProgram, Status
-from gxsim.analysis.runs.parallel import Nodes
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.scheduler.nodes import NodeTable
 from gxsim.kube.scheduler.plugins.node_ports import ports_conflict

@@ -8,27 +8,27 @@ import numpy as np
 
 from gxsim.analysis.base.fix_table import tabulate_fixes
 from gxsim.analysis.base.result import CommandResult
+from gxsim.analysis.base.state.unready_pods import explain_unready, find_reported_pod
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.fit.displaced_pods import NodeDisruption, rescheduling_blocker
 from gxsim.analysis.fit.outcomes import pending_reason
-from gxsim.analysis.gaps.gaps import workload_refs
-from gxsim.analysis.inputs.case import Input, resolve_case
-from gxsim.analysis.inputs.gap_needs import list_gap_needs
-from gxsim.analysis.inputs.input_summary import InputSummary
-from gxsim.analysis.inputs.load_options import LoadOptions
-from gxsim.analysis.inputs.missing_kinds import add_missing_kind_notes
-from gxsim.analysis.placement.local_images import notes_on_images
-from gxsim.analysis.placement.place import Placed, place
-from gxsim.analysis.remediation.causes import Unschedulable
-from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.remediation.remedy import Remedy
-from gxsim.analysis.remediation.unblock import Unblocker, WorkloadUnblocker
-from gxsim.analysis.remediation.unready_pods import (
+from gxsim.analysis.fit.placement.local_images import notes_on_images
+from gxsim.analysis.fit.placement.place import Placed, place
+from gxsim.analysis.fixes.remediation.causes import Unschedulable
+from gxsim.analysis.fixes.remediation.proposal import Proposal
+from gxsim.analysis.fixes.remediation.remedy import Remedy
+from gxsim.analysis.fixes.remediation.unblock import Unblocker, WorkloadUnblocker
+from gxsim.analysis.fixes.remediation.unready_pods import (
     propose_for_broken_components,
     propose_for_unready,
     propose_reading_events,
 )
-from gxsim.analysis.state.unready_pods import explain_unready, find_reported_pod
+from gxsim.analysis.inputs.case import Input, resolve_case
+from gxsim.analysis.inputs.gap_needs import list_gap_needs
+from gxsim.analysis.inputs.gaps.gaps import workload_refs
+from gxsim.analysis.inputs.input_summary import InputSummary
+from gxsim.analysis.inputs.load_options import LoadOptions
+from gxsim.analysis.inputs.missing_kinds import add_missing_kind_notes
 from gxsim.commands.capacity.explain.explain_failure import ExplainedFailure, explain_failure, is_podless_object
 from gxsim.commands.capacity.explain.fixes import advise_on_pod
 from gxsim.kube.node_pools.scale_up import can_trigger_scale_up, plan_scale_up

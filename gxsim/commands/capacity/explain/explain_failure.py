@@ -5,17 +5,17 @@ from dataclasses import dataclass
 from itertools import zip_longest
 from typing import Annotated
 
-from gxsim.analysis.advice.pending_fixes import unrecovered_with_fixes
 from gxsim.analysis.base.arguments import parse_seconds
 from gxsim.analysis.base.fix_table import tabulate_fixes
 from gxsim.analysis.base.result import CommandResult
+from gxsim.analysis.base.runs.runner import RunSpec, SimulationStart, simulate_failures
+from gxsim.analysis.base.runs.tables import RunTables
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
-from gxsim.analysis.gaps.gaps import touches_of_run, workload_refs
+from gxsim.analysis.failures.outage.outage_reasons import summarise_unready_pods
+from gxsim.analysis.fixes.advice.pending_fixes import unrecovered_with_fixes
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
+from gxsim.analysis.inputs.gaps.gaps import touches_of_run, workload_refs
 from gxsim.analysis.inputs.input_summary import InputSummary, summarise_input
-from gxsim.analysis.outage.outage_reasons import summarise_unready_pods
-from gxsim.analysis.runs.runner import RunSpec, SimulationStart, simulate_failures
-from gxsim.analysis.runs.tables import RunTables
 from gxsim.commands.capacity.explain.fixes import advise_on_unavailable
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.case import Case

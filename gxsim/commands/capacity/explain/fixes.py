@@ -3,10 +3,10 @@
 from collections import defaultdict
 from collections.abc import Iterator
 
-from gxsim.analysis.advice.candidate import choose_label
 from gxsim.analysis.base.fix_table import Fix, Label
-from gxsim.analysis.placement.refusal_fixes import advise_on_pool_refusals
-from gxsim.analysis.remediation.proposal import Proposal
+from gxsim.analysis.fit.placement.refusal_fixes import advise_on_pool_refusals
+from gxsim.analysis.fixes.advice.candidate import choose_label
+from gxsim.analysis.fixes.remediation.proposal import Proposal
 from gxsim.model.base.table import Table, TypedCell
 from gxsim.simulation.results.node_pools import PoolRefusalRow
 from gxsim.simulation.results.unrecovered import UnrecoveredRow

@@ -8,10 +8,10 @@ from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.capacity.changes import RequestedReplicas
 from gxsim.analysis.capacity.feasibility import add_targeted_failures, parse_survive
 from gxsim.analysis.capacity.pinned_outages import PinnedOutageRow, find_pinned_outages
-from gxsim.analysis.edits.replica_growth import ReplicaCap
+from gxsim.analysis.failures.targets.suite import Suite
+from gxsim.analysis.fit.placement.place import Placed
+from gxsim.analysis.fixes.edits.replica_growth import ReplicaCap
 from gxsim.analysis.inputs.input_summary import InputSummary
-from gxsim.analysis.placement.place import Placed
-from gxsim.analysis.targets.suite import Suite
 from gxsim.commands.capacity.forecast.growth import PodGrowthForecast, forecast_pod_growth
 from gxsim.commands.capacity.forecast.load_growth import LoadForecast, forecast_load
 from gxsim.commands.capacity.forecast.plan.limits import plan_requested_replicas

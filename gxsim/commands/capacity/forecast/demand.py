@@ -19,13 +19,13 @@ from gxsim.analysis.capacity.demand import DemandLevel, list_demands, sum_demand
 from gxsim.analysis.capacity.feasibility import add_targeted_failures, parse_survive
 from gxsim.analysis.capacity.reserves import Reserves
 from gxsim.analysis.capacity.sizing.problem import NO_ZONE, SizingProblem
+from gxsim.analysis.failures.targets.suite import resolve_suite
+from gxsim.analysis.fit.placement.cost import Currency
+from gxsim.analysis.fit.placement.place import place_case
+from gxsim.analysis.fit.placement.required_quotas import find_required_quotas
 from gxsim.analysis.inputs.case import without_autoscaling
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.inputs.input_summary import InputSummary
-from gxsim.analysis.placement.cost import Currency
-from gxsim.analysis.placement.place import place_case
-from gxsim.analysis.placement.required_quotas import find_required_quotas
-from gxsim.analysis.targets.suite import resolve_suite
 from gxsim.commands.capacity.forecast.dates import ForecastStart, parse_horizon
 from gxsim.commands.capacity.forecast.fixes.plan import advise_without_trial, list_first_steps
 from gxsim.commands.capacity.forecast.fixes.subjects import Subject

@@ -11,15 +11,15 @@ from gxsim.analysis.base.fix_table import defer_fixes
 from gxsim.analysis.capacity.changes import RequestedReplicas, keep_requested_replicas
 from gxsim.analysis.capacity.node_selection import without_unmatched_pods
 from gxsim.analysis.capacity.working_scheduler import assume_working_scheduler
-from gxsim.analysis.edits.revisions import Revision, apply_changes
-from gxsim.analysis.gaps.growth_gaps import find_unmatched_growth_notes
+from gxsim.analysis.failures.targets.suite import SuiteInput, resolve_suite, with_suite
+from gxsim.analysis.fit.placement.place import place_case
+from gxsim.analysis.fixes.edits.revisions import Revision, apply_changes
 from gxsim.analysis.inputs.case import Input, resolve_case
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
+from gxsim.analysis.inputs.gaps.growth_gaps import find_unmatched_growth_notes
 from gxsim.analysis.inputs.input_date import find_input_date
 from gxsim.analysis.inputs.input_summary import InputSummary
 from gxsim.analysis.inputs.load_options import LoadOptions
-from gxsim.analysis.placement.place import place_case
-from gxsim.analysis.targets.suite import SuiteInput, resolve_suite, with_suite
 from gxsim.commands.capacity.forecast.capacity_forecast import forecast_capacity
 from gxsim.commands.capacity.forecast.dates import ForecastStart, parse_horizon, parse_start
 from gxsim.commands.capacity.forecast.fixes.advise import advise_on_forecast

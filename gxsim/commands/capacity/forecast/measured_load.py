@@ -8,7 +8,7 @@ from functools import cached_property
 
 import numpy as np
 
-from gxsim.analysis.edits.load import LoadScope, resolve_load_scope
+from gxsim.analysis.fixes.edits.load import LoadScope, resolve_load_scope
 from gxsim.commands.capacity.forecast.rates import MAX_MONTHLY_FACTOR, GrowthRate
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.demand.workloads import CpuDemand

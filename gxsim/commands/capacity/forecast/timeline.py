@@ -13,8 +13,8 @@ from enum import StrEnum
 from pathlib import Path
 from typing import NamedTuple
 
-from gxsim.analysis.edits.load import MAX_FACTOR
-from gxsim.analysis.edits.replica_growth import parse_growth
+from gxsim.analysis.fixes.edits.load import MAX_FACTOR
+from gxsim.analysis.fixes.edits.replica_growth import parse_growth
 from gxsim.commands.capacity.forecast.dates import count_months_until, names_day, read_date
 from gxsim.commands.capacity.forecast.rates import GrowthRate, RateRange, format_growth, parse_rate_range
 from gxsim.errors import Argument, ScenarioError

@@ -8,17 +8,17 @@ from typing import Annotated
 
 import numpy as np
 
+from gxsim.analysis.base.runs.work_budget import WorkBudget
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.capacity.load.load_result import N_MINUS_1, NOW
-from gxsim.analysis.edits.load import LoadScope
 from gxsim.analysis.fit.checker import reschedule_stranded_pods
-from gxsim.analysis.placement.place import Placed
-from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.remediation.propose import propose_for_overload
-from gxsim.analysis.remediation.volume_growth import describe_operator_resize, propose_larger_volume
-from gxsim.analysis.runs.work_budget import WorkBudget
-from gxsim.analysis.utilisation.extrapolation import CapacityRange
-from gxsim.analysis.utilisation.meter import LoadMeter, find_ready_pods
+from gxsim.analysis.fit.placement.place import Placed
+from gxsim.analysis.fit.utilisation.extrapolation import CapacityRange
+from gxsim.analysis.fit.utilisation.meter import LoadMeter, find_ready_pods
+from gxsim.analysis.fixes.edits.load import LoadScope
+from gxsim.analysis.fixes.remediation.proposal import Proposal
+from gxsim.analysis.fixes.remediation.propose import propose_for_overload
+from gxsim.analysis.fixes.remediation.volume_growth import describe_operator_resize, propose_larger_volume
 from gxsim.commands.capacity.forecast.growth import single_node_failures
 from gxsim.commands.capacity.forecast.measured_load import (
     LoadHistory,

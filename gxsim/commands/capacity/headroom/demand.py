@@ -18,17 +18,17 @@ from gxsim.analysis.capacity.demand import (
 from gxsim.analysis.capacity.peak import AUTOSCALERS
 from gxsim.analysis.capacity.pending_pods import PENDING_PODS
 from gxsim.analysis.capacity.requests.request_advice import REQUESTS_AND_USAGE
+from gxsim.analysis.fit.placement.later_pods import find_autoscaled_workloads
+from gxsim.analysis.fit.placement.place import place_case
+from gxsim.analysis.fit.placement.pool_table import POOLS
+from gxsim.analysis.fit.placement.refusal_fixes import advise_on_rejections
+from gxsim.analysis.fit.placement.resource_table import RESOURCE
+from gxsim.analysis.fit.placement.scale_up import ReplicaFactory
+from gxsim.analysis.fit.placement.storage_requests import STORAGE_BY_CLASS, STORAGE_REQUESTS
+from gxsim.analysis.fit.placement.storage_supply import STORAGE_SUPPLY
+from gxsim.analysis.fit.placement.totals import TOTALS
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.inputs.input_summary import InputSummary, RejectedPodsRow, RejectionMessage
-from gxsim.analysis.placement.later_pods import find_autoscaled_workloads
-from gxsim.analysis.placement.place import place_case
-from gxsim.analysis.placement.pool_table import POOLS
-from gxsim.analysis.placement.refusal_fixes import advise_on_rejections
-from gxsim.analysis.placement.resource_table import RESOURCE
-from gxsim.analysis.placement.scale_up import ReplicaFactory
-from gxsim.analysis.placement.storage_requests import STORAGE_BY_CLASS, STORAGE_REQUESTS
-from gxsim.analysis.placement.storage_supply import STORAGE_SUPPLY
-from gxsim.analysis.placement.totals import TOTALS
 from gxsim.commands.capacity.headroom.result import DOMAINS, FITS, FREE_ON_NODES, GIVEN_BY
 from gxsim.commands.capacity.headroom.shapes import SHAPES
 from gxsim.kube.controllers.admission.admission import Admission, AdmissionError

@@ -5,8 +5,8 @@ from dataclasses import dataclass
 from typing import Annotated, NamedTuple
 
 from gxsim.analysis.capacity.copies.free_capacity import SEARCH_LIMIT
-from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.remediation.propose import propose_control_plane
+from gxsim.analysis.fixes.remediation.proposal import Proposal
+from gxsim.analysis.fixes.remediation.propose import propose_control_plane
 from gxsim.model.base.table import Row
 from gxsim.simulation.reasons.reason import Reason
 

@@ -3,9 +3,6 @@
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
-from gxsim.analysis.advice.candidate import TrialFinding, draft_fix
-from gxsim.analysis.advice.question import ChangedCluster, Question, TrialReply
-from gxsim.analysis.advice.try_fix import try_fix
 from gxsim.analysis.base.change import Change
 from gxsim.analysis.base.fix_table import Fix, Label, Measure
 from gxsim.analysis.base.result import tables_by_name
@@ -29,11 +26,14 @@ from gxsim.analysis.capacity.pending_findings import (
 )
 from gxsim.analysis.capacity.pending_pods import PendingCounts
 from gxsim.analysis.capacity.requests.request_advice import LOWER, RAISE
-from gxsim.analysis.edits.load import LoadScope
+from gxsim.analysis.fit.placement.blocker_labels import resource_label
+from gxsim.analysis.fit.placement.place import Placed
+from gxsim.analysis.fit.placement.resource_measures import USAGE, VOLUMES
+from gxsim.analysis.fixes.advice.candidate import TrialFinding, draft_fix
+from gxsim.analysis.fixes.advice.question import ChangedCluster, Question, TrialReply
+from gxsim.analysis.fixes.advice.try_fix import try_fix
+from gxsim.analysis.fixes.edits.load import LoadScope
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
-from gxsim.analysis.placement.blocker_labels import resource_label
-from gxsim.analysis.placement.place import Placed
-from gxsim.analysis.placement.resource_measures import USAGE, VOLUMES
 from gxsim.commands.capacity.headroom.result import FITS, Headroom, HeadroomConcern
 from gxsim.commands.capacity.headroom.shapes import MAX_EXTRA_NODES, SMALLEST, ExtraNodeRow
 from gxsim.loader.case import Case

@@ -11,22 +11,22 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.analysis.base.runs.failures import fail_nodes
+from gxsim.analysis.base.runs.parallel import Nodes
+from gxsim.analysis.base.runs.runner import SimulationStart
+from gxsim.analysis.base.runs.work_budget import WorkBudget
 from gxsim.analysis.capacity.load.load_headroom import find_load_limits
 from gxsim.analysis.capacity.load.load_placement import LoadPlacement, LoadPlacer
 from gxsim.analysis.capacity.load.load_result import LOW_FACTOR, LimitRow, LoadLimits, PathOutage
 from gxsim.analysis.capacity.load.path_outages import PathOutageFinder
-from gxsim.analysis.edits.grown_case import grow_case
-from gxsim.analysis.edits.load import LoadScope
 from gxsim.analysis.fit.checker import reschedule_stranded_pods
+from gxsim.analysis.fit.placement.place import Placed, place
+from gxsim.analysis.fit.placement.pool_requests import PoolMeter
+from gxsim.analysis.fit.utilisation.table import Load, Utilisation
+from gxsim.analysis.fixes.edits.grown_case import grow_case
+from gxsim.analysis.fixes.edits.load import LoadScope
 from gxsim.analysis.inputs.case import with_settled_hpas
 from gxsim.analysis.inputs.input_summary import InputSummary
-from gxsim.analysis.placement.place import Placed, place
-from gxsim.analysis.placement.pool_requests import PoolMeter
-from gxsim.analysis.runs.failures import fail_nodes
-from gxsim.analysis.runs.parallel import Nodes
-from gxsim.analysis.runs.runner import SimulationStart
-from gxsim.analysis.runs.work_budget import WorkBudget
-from gxsim.analysis.utilisation.table import Load, Utilisation
 from gxsim.kube.apiserver.pod_requests import Quantities
 from gxsim.kube.controllers.admission.admission import Admission
 from gxsim.kube.state import CPU, MEMORY, PODS, ClusterState

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, cast
 import numpy as np
 
 from gxsim.analysis.base.fix_table import Fix, defer_fixes
-from gxsim.analysis.buying.trial_nodes import find_pods_waiting_for_nodes
+from gxsim.analysis.base.runs.work_budget import skipped_failure_notes
 from gxsim.analysis.capacity.copies.free_capacity import (
     DEFAULT_SEARCH,
     SearchOptions,
@@ -50,27 +50,20 @@ from gxsim.analysis.capacity.raised_quotas import merge_limits, raise_rejecting_
 from gxsim.analysis.capacity.requests.request_advice import request_advice
 from gxsim.analysis.capacity.sizing.sizer import size_for_node_failure
 from gxsim.analysis.capacity.spare_replicas import RedundancySaving, find_spare_workloads
-from gxsim.analysis.edits.load import LoadScope
-from gxsim.analysis.edits.percentile_requests import P95, percentile_coverage
+from gxsim.analysis.fit.buying.trial_nodes import find_pods_waiting_for_nodes
 from gxsim.analysis.fit.checker import reschedule_stranded_pods
 from gxsim.analysis.fit.displaced_pods import find_stranded_pods
 from gxsim.analysis.fit.outcomes import PendingPods
-from gxsim.analysis.gaps.gap_notes import find_scheduling_notes
-from gxsim.analysis.gaps.gaps import node_refs, workload_refs
-from gxsim.analysis.inputs.case import Input, Scheduler, resolve_case, with_settled_hpas
-from gxsim.analysis.inputs.input_summary import missing_storage_class_notes
-from gxsim.analysis.inputs.load_options import LoadOptions
-from gxsim.analysis.inputs.missing_kinds import add_missing_kind_notes
-from gxsim.analysis.placement.devices import build_device_table
-from gxsim.analysis.placement.grouping import GroupKind, parse_grouping
-from gxsim.analysis.placement.increments import Increment, PodIncrement, ReplicaIncrement, Tenant
-from gxsim.analysis.placement.local_images import notes_on_images
-from gxsim.analysis.placement.memory_pressure import find_full_nodes
-from gxsim.analysis.placement.place import Placed, place
-from gxsim.analysis.placement.pool_requests import PoolMeter
-from gxsim.analysis.placement.pool_table import build_pool_table, find_requested_share
-from gxsim.analysis.placement.reserves import ReserveCheck
-from gxsim.analysis.placement.resource_measures import (
+from gxsim.analysis.fit.placement.devices import build_device_table
+from gxsim.analysis.fit.placement.grouping import GroupKind, parse_grouping
+from gxsim.analysis.fit.placement.increments import Increment, PodIncrement, ReplicaIncrement, Tenant
+from gxsim.analysis.fit.placement.local_images import notes_on_images
+from gxsim.analysis.fit.placement.memory_pressure import find_full_nodes
+from gxsim.analysis.fit.placement.place import Placed, place
+from gxsim.analysis.fit.placement.pool_requests import PoolMeter
+from gxsim.analysis.fit.placement.pool_table import build_pool_table, find_requested_share
+from gxsim.analysis.fit.placement.reserves import ReserveCheck
+from gxsim.analysis.fit.placement.resource_measures import (
     REQUESTS,
     USAGE,
     VOLUMES,
@@ -78,14 +71,21 @@ from gxsim.analysis.placement.resource_measures import (
     ResourceMeasure,
     resource_measures,
 )
-from gxsim.analysis.placement.totals import sum_capacity
-from gxsim.analysis.placement.unschedulable import INELIGIBLE_NODES
-from gxsim.analysis.placement.webhook_failures import WebhookFailures
-from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.remediation.remedy import Remedy
-from gxsim.analysis.remediation.unblock import Unblocker
-from gxsim.analysis.runs.work_budget import skipped_failure_notes
-from gxsim.analysis.utilisation.meter import has_load, has_requests
+from gxsim.analysis.fit.placement.totals import sum_capacity
+from gxsim.analysis.fit.placement.unschedulable import INELIGIBLE_NODES
+from gxsim.analysis.fit.placement.webhook_failures import WebhookFailures
+from gxsim.analysis.fit.utilisation.meter import has_load, has_requests
+from gxsim.analysis.fixes.edits.load import LoadScope
+from gxsim.analysis.fixes.edits.percentile_requests import P95, percentile_coverage
+from gxsim.analysis.fixes.remediation.proposal import Proposal
+from gxsim.analysis.fixes.remediation.remedy import Remedy
+from gxsim.analysis.fixes.remediation.unblock import Unblocker
+from gxsim.analysis.inputs.case import Input, Scheduler, resolve_case, with_settled_hpas
+from gxsim.analysis.inputs.gaps.gap_notes import find_scheduling_notes
+from gxsim.analysis.inputs.gaps.gaps import node_refs, workload_refs
+from gxsim.analysis.inputs.input_summary import missing_storage_class_notes
+from gxsim.analysis.inputs.load_options import LoadOptions
+from gxsim.analysis.inputs.missing_kinds import add_missing_kind_notes
 from gxsim.commands.capacity.headroom.fits import HeadroomRow
 from gxsim.commands.capacity.headroom.pool_limits import count_at_pool_limits
 from gxsim.commands.capacity.headroom.quotas import find_tight_quotas
@@ -138,7 +138,7 @@ from gxsim.util.sentences import Option
 from gxsim.util.units import counted, listed
 
 if TYPE_CHECKING:
-    from gxsim.analysis.targets.suite import Suite, SuiteInput
+    from gxsim.analysis.failures.targets.suite import Suite, SuiteInput
 
 CLOUD_HAS_CAPACITY = Note(
     category=ASSUMED,
@@ -275,7 +275,7 @@ def headroom(
     added, raised_quotas, is_load_changed = None, None, bool(case.cluster.load)
     today = case if growth else None
     if growth:
-        from gxsim.analysis.edits.grown_case import grow_case  # start-up time
+        from gxsim.analysis.fixes.edits.grown_case import grow_case  # start-up time
 
         # The pods that a quota rejects today would be the first to use the higher quota that growth needs.
         raised_quotas = raise_rejecting_quotas(case)
@@ -417,7 +417,7 @@ def _add_suite(case: Case, suite: SuiteInput) -> tuple[Case, Suite | None]:
     """Return *case* with *suite*, whose exceptions then apply to its gaps, and all its Suites as one."""
     if not (suite or case.suites):
         return case, None
-    from gxsim.analysis.targets.suite import resolve_suite, with_suite  # start-up time
+    from gxsim.analysis.failures.targets.suite import resolve_suite, with_suite  # start-up time
 
     policy = resolve_suite(case, suite)
     return with_suite(case, policy), policy

@@ -4,8 +4,6 @@ from bisect import bisect_right
 from collections.abc import Sequence
 from dataclasses import replace
 
-from gxsim.analysis.advice.candidate import TrialFinding, draft_fix
-from gxsim.analysis.advice.fix_sentences import name_field
 from gxsim.analysis.base.fix_table import Fix, Label, Measure
 from gxsim.analysis.capacity.capacity_fixes import describe_raises
 from gxsim.analysis.capacity.load.load_placement import LoadPlacer
@@ -22,9 +20,11 @@ from gxsim.analysis.capacity.load.load_result import (
 )
 from gxsim.analysis.capacity.load_relief import Lever, LoadReliever, Relief
 from gxsim.analysis.capacity.sizing.load_changes import LoadChanges, apply_raises, lift_quotas
+from gxsim.analysis.fit.placement.place import Placed, place_case
 from gxsim.analysis.fit.sampling import FailureTolerance
-from gxsim.analysis.placement.place import Placed, place_case
-from gxsim.analysis.remediation.propose import propose_for_overload
+from gxsim.analysis.fixes.advice.candidate import TrialFinding, draft_fix
+from gxsim.analysis.fixes.advice.fix_sentences import name_field
+from gxsim.analysis.fixes.remediation.propose import propose_for_overload
 from gxsim.commands.capacity.headroom.result import FirstLimit, HeadroomConcern
 from gxsim.util.sentences import Option, gxsim_command
 

@@ -10,8 +10,8 @@ from gxsim.analysis.capacity.copies.free_capacity import (
     count_quota_capacity,
     plain_pod_template,
 )
-from gxsim.analysis.placement.increments import Increment, Tenant
-from gxsim.analysis.placement.resource_measures import REQUESTS, RequestRewriter
+from gxsim.analysis.fit.placement.increments import Increment, Tenant
+from gxsim.analysis.fit.placement.resource_measures import REQUESTS, RequestRewriter
 from gxsim.kube.controllers.admission.admission import Admission, AdmissionError
 from gxsim.kube.node_pools.scale_up import PlannedNode, ScaleUpPlan, can_trigger_scale_up, plan_scale_up
 from gxsim.kube.scheduler import trial_state

@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 from math import inf
 from typing import Annotated
 
-from gxsim.analysis.placement.increments import find_pod_creators
+from gxsim.analysis.fit.placement.increments import find_pod_creators
 from gxsim.kube.controllers.admission.admission import Admission
 from gxsim.kube.state import NO_OWNER, ClusterState
 from gxsim.model.base.table import Row, Table, TableSchema

@@ -20,25 +20,25 @@ from gxsim.analysis.capacity.peak import AUTOSCALERS, PeakHpaRow
 from gxsim.analysis.capacity.pending_pods import PENDING_PODS, PendingWorkloadRow
 from gxsim.analysis.capacity.requests.request_advice import REQUESTS_AND_USAGE, UsageAdviceRow
 from gxsim.analysis.capacity.spare_replicas import RedundancySaving
-from gxsim.analysis.edits.demand_growth import AddedDemand
-from gxsim.analysis.edits.percentile_requests import P95
 from gxsim.analysis.fit.outcomes import PendingPods
-from gxsim.analysis.inputs.input_summary import InputSummary
-from gxsim.analysis.placement.devices import DeviceRow
-from gxsim.analysis.placement.memory_pressure import FullNode
-from gxsim.analysis.placement.pool_table import POOLS, PoolTotalsRow, RequestedShare
-from gxsim.analysis.placement.reserves import ReserveCheck
-from gxsim.analysis.placement.resource_measures import USAGE, VOLUMES, ResourceMeasure, compute_free_resources
-from gxsim.analysis.placement.storage_requests import (
+from gxsim.analysis.fit.placement.devices import DeviceRow
+from gxsim.analysis.fit.placement.memory_pressure import FullNode
+from gxsim.analysis.fit.placement.pool_table import POOLS, PoolTotalsRow, RequestedShare
+from gxsim.analysis.fit.placement.reserves import ReserveCheck
+from gxsim.analysis.fit.placement.resource_measures import USAGE, VOLUMES, ResourceMeasure, compute_free_resources
+from gxsim.analysis.fit.placement.storage_requests import (
     STORAGE_BY_CLASS,
     STORAGE_REQUESTS,
     StorageClassRow,
     StorageRequestRow,
 )
-from gxsim.analysis.placement.storage_supply import STORAGE_SUPPLY, SupplyRow
-from gxsim.analysis.placement.totals import TOTALS, CapacityTotals
-from gxsim.analysis.placement.unschedulable import explain_denial
-from gxsim.analysis.remediation.proposal import Proposal
+from gxsim.analysis.fit.placement.storage_supply import STORAGE_SUPPLY, SupplyRow
+from gxsim.analysis.fit.placement.totals import TOTALS, CapacityTotals
+from gxsim.analysis.fit.placement.unschedulable import explain_denial
+from gxsim.analysis.fixes.edits.demand_growth import AddedDemand
+from gxsim.analysis.fixes.edits.percentile_requests import P95
+from gxsim.analysis.fixes.remediation.proposal import Proposal
+from gxsim.analysis.inputs.input_summary import InputSummary
 from gxsim.commands.capacity.headroom.fits import Fits, HeadroomRow, read_fits
 from gxsim.commands.capacity.headroom.pool_limits import Bound, PoolHeadroom
 from gxsim.commands.capacity.headroom.quotas import TightQuotaRow
@@ -62,7 +62,7 @@ from gxsim.simulation.results.overloads import Bottleneck
 from gxsim.util.sentences import Option
 
 if TYPE_CHECKING:
-    from gxsim.analysis.latency.highest_load import ObjectiveLimit
+    from gxsim.analysis.questions.latency.highest_load import ObjectiveLimit
 
 MEASURES, QUOTA = ("requests", "limits", USAGE, VOLUMES), "quota"
 PREEMPTION, POOL_LIMITS = "preemption", "pool-limits"

@@ -8,14 +8,14 @@ from fractions import Fraction
 from itertools import zip_longest
 from typing import Annotated
 
-from gxsim.analysis.buying.copies import choose_copied_nodes
-from gxsim.analysis.buying.offers import rank_existing_shapes
-from gxsim.analysis.buying.trial_nodes import with_node
 from gxsim.analysis.capacity.copies.free_capacity import MAX_COPIES, Capacity, SearchOptions, count_capacity
-from gxsim.analysis.placement.cost import Currency, MonthlyCost, summarise_cost
-from gxsim.analysis.placement.increments import Increment, Tenant
-from gxsim.analysis.placement.resource_measures import REQUESTS, RequestRewriter
-from gxsim.analysis.placement.unschedulable import limiting_reason
+from gxsim.analysis.fit.buying.copies import choose_copied_nodes
+from gxsim.analysis.fit.buying.offers import rank_existing_shapes
+from gxsim.analysis.fit.buying.trial_nodes import with_node
+from gxsim.analysis.fit.placement.cost import Currency, MonthlyCost, summarise_cost
+from gxsim.analysis.fit.placement.increments import Increment, Tenant
+from gxsim.analysis.fit.placement.resource_measures import REQUESTS, RequestRewriter
+from gxsim.analysis.fit.placement.unschedulable import limiting_reason
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.controllers.admission.admission import Admission, AdmissionError
 from gxsim.kube.scheduler import DEFAULT_PROFILE, place

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field, replace
 
 import numpy as np
 
+from gxsim.analysis.base.runs.parallel import Nodes, map_failures
 from gxsim.analysis.capacity.copies.free_capacity import (
     Capacity,
     CapacityAfterFailures,
@@ -19,14 +20,13 @@ from gxsim.analysis.capacity.copies.preemption import evict_preemptible_pods
 from gxsim.analysis.capacity.failure_cases import FailureCases
 from gxsim.analysis.capacity.peak import Peak
 from gxsim.analysis.capacity.pending_pods import name_workload
-from gxsim.analysis.edits.percentile_requests import resize_to_p95
 from gxsim.analysis.fit.checker import FitChecker
 from gxsim.analysis.fit.displaced_pods import list_pods_needing_nodes, list_reschedulable_pods
 from gxsim.analysis.fit.outcomes import list_unplaced_pods
+from gxsim.analysis.fit.placement.increments import Increment, Tenant
+from gxsim.analysis.fit.placement.resource_measures import REQUESTS, ResourceMeasure
 from gxsim.analysis.fit.sampling import MIN_FAILURES
-from gxsim.analysis.placement.increments import Increment, Tenant
-from gxsim.analysis.placement.resource_measures import REQUESTS, ResourceMeasure
-from gxsim.analysis.runs.parallel import Nodes, map_failures
+from gxsim.analysis.fixes.edits.percentile_requests import resize_to_p95
 from gxsim.kube.state import ClusterState
 from gxsim.model.spec.model import Model
 

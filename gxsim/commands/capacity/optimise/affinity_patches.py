@@ -10,14 +10,14 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from gxsim.analysis.base.patch import Patch
-from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.fit.displaced_pods import belongs_to_node
 from gxsim.analysis.fit.packing.groups import Ints
 from gxsim.analysis.fit.packing.layout import LOAD, NODES, ceil_percent
+from gxsim.analysis.fit.placement.movable import MovablePods
+from gxsim.analysis.fit.placement.place import Placed, place_case
+from gxsim.analysis.fixes.edits.revisions import Revision
+from gxsim.analysis.fixes.overlay.rebuild import build_edited_cluster
 from gxsim.analysis.inputs.edit import Edit
-from gxsim.analysis.overlay.rebuild import build_edited_cluster
-from gxsim.analysis.placement.movable import MovablePods
-from gxsim.analysis.placement.place import Placed, place_case
 from gxsim.kube.state import CPU, MEMORY, NO_OWNER, PENDING, ClusterState, pod_top_owners, pod_workload_key
 from gxsim.model.k8s.node import HOSTNAME, Node
 

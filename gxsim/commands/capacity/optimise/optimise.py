@@ -12,20 +12,20 @@ import numpy as np
 
 from gxsim.analysis.base.fix_table import Fix, Label, tabulate_fixes
 from gxsim.analysis.base.result import CommandResult, tables_by_name
+from gxsim.analysis.base.runs.failures import BEGIN_S
+from gxsim.analysis.base.runs.runner import SimulationStart, create_simulation
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
+from gxsim.analysis.failures.outage.observed_run import ObservedRun
+from gxsim.analysis.failures.outage.outages import RunSubjects
 from gxsim.analysis.fit.packing.groups import Ints
 from gxsim.analysis.fit.packing.layout import GOALS, LOAD, NODES, PENDING_PODS, PodLayout
-from gxsim.analysis.gaps.gaps import workload_refs
+from gxsim.analysis.fit.placement.cost import Currency, MonthlyCost
+from gxsim.analysis.fit.placement.movable import MovablePods, find_movable_pods
+from gxsim.analysis.fit.placement.place import Placed, place
 from gxsim.analysis.inputs.case import Input, Scheduler
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
+from gxsim.analysis.inputs.gaps.gaps import workload_refs
 from gxsim.analysis.inputs.input_summary import InputSummary
-from gxsim.analysis.outage.observed_run import ObservedRun
-from gxsim.analysis.outage.outages import RunSubjects
-from gxsim.analysis.placement.cost import Currency, MonthlyCost
-from gxsim.analysis.placement.movable import MovablePods, find_movable_pods
-from gxsim.analysis.placement.place import Placed, place
-from gxsim.analysis.runs.failures import BEGIN_S
-from gxsim.analysis.runs.runner import SimulationStart, create_simulation
 from gxsim.commands.capacity.optimise.affinity_patches import AffinityPatches, build_affinity_patches
 from gxsim.commands.capacity.optimise.mover import MovePlan
 from gxsim.commands.capacity.optimise.optimum import Optimum

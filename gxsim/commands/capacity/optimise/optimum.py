@@ -13,9 +13,9 @@ from gxsim.analysis.fit.displaced_pods import belongs_to_node
 from gxsim.analysis.fit.packing.exact_placement import ExactPlacementSolver
 from gxsim.analysis.fit.packing.groups import Floats, Ints, build_packing_problem
 from gxsim.analysis.fit.packing.layout import LOAD, NODES, PENDING_PODS, ROUNDING, PodLayout
+from gxsim.analysis.fit.placement.movable import find_removable_nodes
+from gxsim.analysis.fit.placement.place import Placed
 from gxsim.analysis.fit.sampling import FailureTolerance
-from gxsim.analysis.placement.movable import find_removable_nodes
-from gxsim.analysis.placement.place import Placed
 from gxsim.commands.capacity.optimise.mover import Mask, MovePlan, Mover, is_reachable, plan_moves
 from gxsim.kube.scheduler.nodes import NodeTable
 from gxsim.kube.scheduler.plugins.pod_topology_spread import PodTopologySpread

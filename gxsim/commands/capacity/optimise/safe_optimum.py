@@ -9,14 +9,14 @@ from typing import NamedTuple
 
 import numpy as np
 
+from gxsim.analysis.base.runs.runner import SimulationStart
 from gxsim.analysis.fit.checker import FitChecker
 from gxsim.analysis.fit.displaced_pods import NodeDisruption
 from gxsim.analysis.fit.outcomes import PendingPods
 from gxsim.analysis.fit.packing.groups import Ints
 from gxsim.analysis.fit.packing.layout import NODES, PENDING_PODS, PodLayout
+from gxsim.analysis.fit.placement.movable import MovablePods, find_movable_pods
 from gxsim.analysis.fit.sampling import MAX_CHECKED_FAILURES, FailureTolerance, enumerate_failures
-from gxsim.analysis.placement.movable import MovablePods, find_movable_pods
-from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.commands.capacity.optimise.mover import MovePlan, Mover
 from gxsim.commands.capacity.optimise.optimum import Optimum, find_optimum
 from gxsim.kube.scheduler import Framework, trial_state

@@ -1,1 +1,1 @@
-"""The report of ``gxsim place``. Other commands share its calculation, which is in ``analysis.placement``."""
+"""The report of ``gxsim place``. Other commands share its calculation, which is in ``analysis.fit.placement``."""

@@ -9,11 +9,11 @@ from typing import Any
 from msgspec import structs
 
 from gxsim.analysis.base.fix_table import Fix, list_finding_fixes, select_fixes
+from gxsim.analysis.fit.placement.devices import build_device_table
+from gxsim.analysis.fit.placement.inventory import CLUSTER_TABLES
+from gxsim.analysis.fit.placement.job_fit import JobFit, describe_job_fit
+from gxsim.analysis.fit.placement.place import Placed, PlacedPodRow, PlacementProblem
 from gxsim.analysis.inputs.input_summary import REJECTED_PODS, RejectedPodsRow
-from gxsim.analysis.placement.devices import build_device_table
-from gxsim.analysis.placement.inventory import CLUSTER_TABLES
-from gxsim.analysis.placement.job_fit import JobFit, describe_job_fit
-from gxsim.analysis.placement.place import Placed, PlacedPodRow, PlacementProblem
 from gxsim.kube.state import NO_OWNER
 from gxsim.model.k8s.names import is_in_namespace, namespace_in
 from gxsim.model.k8s.node_names import shorten_node_names

@@ -1,1 +1,1 @@
-"""The presentation of ``gxsim run --replay``. Its calculation is ``analysis.scenario.replay``."""
+"""The presentation of ``gxsim run --replay``. Its calculation is ``analysis.questions.scenario.replay``."""

@@ -8,12 +8,10 @@ from collections.abc import Callable, Iterator, Sequence
 
 from msgspec import structs
 
-from gxsim.analysis.advice.candidate import TrialFinding, draft_fix, read_measure
-from gxsim.analysis.advice.question import ChangedCluster, Question, TrialReply
-from gxsim.analysis.advice.try_fix import TrialBudget, try_fix
 from gxsim.analysis.base.change import Change
 from gxsim.analysis.base.fix_table import Fix, Label, Measure, MeasuredFinding
 from gxsim.analysis.base.result import tables_by_name
+from gxsim.analysis.base.runs.preemption import SHORTAGES
 from gxsim.analysis.base.short_node_names import shorten_nodes_in_fixes
 from gxsim.analysis.capacity.capacity_fixes import (
     Concern,
@@ -41,25 +39,27 @@ from gxsim.analysis.capacity.sizing.mix_table import MIXES, MixRow
 from gxsim.analysis.capacity.sizing.result import PACKED, PREEMPTING, REMOVED, SCHEDULED, NoFittingNodes, Sizing
 from gxsim.analysis.capacity.sizing.surplus_tables import NODE_COUNT, CountReason
 from gxsim.analysis.capacity.sizing.verification import CheckDoubt, list_new_overloads
-from gxsim.analysis.edits.edits import list_changes
-from gxsim.analysis.edits.revisions import Revision
+from gxsim.analysis.failures.targets.judge import Status
 from gxsim.analysis.fit.outcomes import PendingPods
+from gxsim.analysis.fit.placement.admission_denials import describe_quota_limits
+from gxsim.analysis.fit.placement.blocker_labels import list_blockers, resource_label
+from gxsim.analysis.fit.placement.cost import ADDED, compute_saving, summarise_cost
+from gxsim.analysis.fit.placement.cost import REMOVED as REMOVED_COST
+from gxsim.analysis.fit.placement.place import place_case
+from gxsim.analysis.fit.placement.price_basis import describe_spot_fix
+from gxsim.analysis.fit.placement.refusal_fixes import advise_on_rejections
+from gxsim.analysis.fit.placement.reserves import ReserveLevel
+from gxsim.analysis.fit.placement.scale_down import predict_remaining_nodes
+from gxsim.analysis.fixes.advice.candidate import TrialFinding, draft_fix, read_measure
+from gxsim.analysis.fixes.advice.question import ChangedCluster, Question, TrialReply
+from gxsim.analysis.fixes.advice.try_fix import TrialBudget, try_fix
+from gxsim.analysis.fixes.edits.edits import list_changes
+from gxsim.analysis.fixes.edits.revisions import Revision
+from gxsim.analysis.fixes.remediation.fixes import Shorthand, list_fix_changes, replicated_workloads
+from gxsim.analysis.fixes.remediation.proposal import Proposal
+from gxsim.analysis.fixes.remediation.propose import propose_for_unrelieved_overload
+from gxsim.analysis.fixes.remediation.remedy import Remedy
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
-from gxsim.analysis.placement.admission_denials import describe_quota_limits
-from gxsim.analysis.placement.blocker_labels import list_blockers, resource_label
-from gxsim.analysis.placement.cost import ADDED, compute_saving, summarise_cost
-from gxsim.analysis.placement.cost import REMOVED as REMOVED_COST
-from gxsim.analysis.placement.place import place_case
-from gxsim.analysis.placement.price_basis import describe_spot_fix
-from gxsim.analysis.placement.refusal_fixes import advise_on_rejections
-from gxsim.analysis.placement.reserves import ReserveLevel
-from gxsim.analysis.placement.scale_down import predict_remaining_nodes
-from gxsim.analysis.remediation.fixes import Shorthand, list_fix_changes, replicated_workloads
-from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.remediation.propose import propose_for_unrelieved_overload
-from gxsim.analysis.remediation.remedy import Remedy
-from gxsim.analysis.runs.preemption import SHORTAGES
-from gxsim.analysis.targets.judge import Status
 from gxsim.commands.capacity.size.concerns import SizeConcern
 from gxsim.commands.capacity.size.resilience_table import (
     describe_mix,
@@ -82,7 +82,7 @@ from gxsim.model.spec.suite import Disruption
 from gxsim.simulation.reasons.pools import format_limit
 from gxsim.util.sentences import Command, NamedNode, Option, Sentence, gxsim_command, join_sentences
 from gxsim.util.units import counted, listed
-lazy from gxsim.analysis.advice.pending_fixes import propose_for_bound_pod
+lazy from gxsim.analysis.fixes.advice.pending_fixes import propose_for_bound_pod
 
 ADDED_NODES = Measure(MIXES.name, "nodes", (("plan", SCHEDULED),))
 # They take further changes. The first answers the question of ``size`` again, and the second only builds its input.

@@ -6,7 +6,6 @@ from functools import cache
 
 import numpy as np
 
-from gxsim.analysis.buying.market import Counts, price_nodes
 from gxsim.analysis.capacity.large_pods import (
     LARGE_SHARE,
     PreemptionSaving,
@@ -27,8 +26,9 @@ from gxsim.analysis.capacity.sizing.after_rollouts import (
 from gxsim.analysis.capacity.sizing.mix_table import MIXES
 from gxsim.analysis.capacity.sizing.problem import SizingProblem
 from gxsim.analysis.capacity.sizing.result import PREEMPTING, SCHEDULED, Sizing, build_mix_rows
+from gxsim.analysis.fit.buying.market import Counts, price_nodes
 from gxsim.analysis.fit.outcomes import PendingPods
-from gxsim.analysis.placement.place import place_case
+from gxsim.analysis.fit.placement.place import place_case
 from gxsim.kube.state import ClusterState
 from gxsim.loader.case import Case
 from gxsim.model.base.table import Table

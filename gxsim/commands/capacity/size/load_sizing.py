@@ -10,13 +10,13 @@ from gxsim.analysis.capacity.load.load_placement import LoadPlacer
 from gxsim.analysis.capacity.load_relief import MARGIN, MAX_ATTEMPTS, Lever, LoadReliever, Relief
 from gxsim.analysis.capacity.sizing.load_changes import LoadChanges, apply_raises, lift_quotas
 from gxsim.analysis.capacity.sizing.result import REMOVED, Sizing
+from gxsim.analysis.failures.targets.suite import Suite
+from gxsim.analysis.fit.placement.place import place_case
+from gxsim.analysis.fit.placement.required_quotas import round_quota
 from gxsim.analysis.fit.sampling import FailureTolerance
+from gxsim.analysis.fit.utilisation.extrapolation import find_capacity_range
+from gxsim.analysis.fit.utilisation.meter import has_load
 from gxsim.analysis.inputs.rollout_run import find_unfinished_rollouts
-from gxsim.analysis.placement.place import place_case
-from gxsim.analysis.placement.required_quotas import round_quota
-from gxsim.analysis.targets.suite import Suite
-from gxsim.analysis.utilisation.extrapolation import find_capacity_range
-from gxsim.analysis.utilisation.meter import has_load
 from gxsim.kube.apiserver.pod_requests import Quantities
 from gxsim.kube.controllers.admission.admission import Admission
 from gxsim.kube.demand.workloads import get_demand

@@ -4,8 +4,8 @@ from collections import defaultdict
 from collections.abc import Callable, Sequence
 from typing import Annotated
 
+from gxsim.analysis.base.runs.parallel import map_failures
 from gxsim.analysis.capacity.sizing.result import SCHEDULED, Sizing
-from gxsim.analysis.runs.parallel import map_failures
 from gxsim.commands.capacity.size.resilience_table import explain_no_plan, total_monthly_cost
 from gxsim.loader.nodes.node_shape import TYPE, split_shape
 from gxsim.model.base.table import Row, Table, TableSchema

@@ -9,37 +9,37 @@ from functools import cached_property, partial
 
 from msgspec import structs
 
-from gxsim.analysis.advice.patch_plan import FixPlan, plan_fixes
-from gxsim.analysis.advice.plan_harm import collect_impacts, describe_change
-from gxsim.analysis.advice.plan_steps import with_step_names
-from gxsim.analysis.advice.whole_plan import PlanChecker, WholePlan, list_steps
 from gxsim.analysis.base.arguments import check_namespace
 from gxsim.analysis.base.change import Change, format_options
 from gxsim.analysis.base.fix_table import Fix, FixRow, Label, select_fixes, tabulate_fixes
 from gxsim.analysis.base.patch import Patch
 from gxsim.analysis.base.result import CommandResult
+from gxsim.analysis.base.runs.work_budget import SWEEP_WORK, WorkBudget
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
-from gxsim.analysis.buying.offers import build_offers
 from gxsim.analysis.capacity.requests.request_advice import RAISE, request_advice
 from gxsim.analysis.capacity.sizing.verification import OTHER_NODES_NOISE, SavingsVerifier
-from gxsim.analysis.edits.plans import sets_model
-from gxsim.analysis.edits.revisions import Revision
+from gxsim.analysis.failures.outage.comparison import Exemption, SweepImpacts, compare_sweeps
+from gxsim.analysis.failures.targets.assessment import Assessment
+from gxsim.analysis.failures.targets.risk_records import RiskRecord
+from gxsim.analysis.failures.targets.suite import resolve_suite
+from gxsim.analysis.fit.buying.offers import build_offers
 from gxsim.analysis.fit.checker import reschedule_stranded_pods
-from gxsim.analysis.gaps.external_controllers import workloads_on_nodes
+from gxsim.analysis.fit.placement.reserves import ReserveCheck
+from gxsim.analysis.fixes.advice.patch_plan import FixPlan, plan_fixes
+from gxsim.analysis.fixes.advice.plan_harm import collect_impacts, describe_change
+from gxsim.analysis.fixes.advice.plan_steps import with_step_names
+from gxsim.analysis.fixes.advice.whole_plan import PlanChecker, WholePlan, list_steps
+from gxsim.analysis.fixes.edits.plans import sets_model
+from gxsim.analysis.fixes.edits.revisions import Revision
+from gxsim.analysis.fixes.remediation.fixes import find_copied_node
+from gxsim.analysis.fixes.remediation.outcomes import NODE, ZONE, Outcomes
+from gxsim.analysis.fixes.remediation.plan import PatchPlan
 from gxsim.analysis.inputs.case import Input, Scheduler, resolve_case
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
+from gxsim.analysis.inputs.gaps.external_controllers import workloads_on_nodes
 from gxsim.analysis.inputs.input_summary import InputSummary
 from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.analysis.inputs.missing_kinds import add_missing_kind_notes
-from gxsim.analysis.outage.comparison import Exemption, SweepImpacts, compare_sweeps
-from gxsim.analysis.placement.reserves import ReserveCheck
-from gxsim.analysis.remediation.fixes import find_copied_node
-from gxsim.analysis.remediation.outcomes import NODE, ZONE, Outcomes
-from gxsim.analysis.remediation.plan import PatchPlan
-from gxsim.analysis.runs.work_budget import SWEEP_WORK, WorkBudget
-from gxsim.analysis.targets.assessment import Assessment
-from gxsim.analysis.targets.risk_records import RiskRecord
-from gxsim.analysis.targets.suite import resolve_suite
 from gxsim.commands.changes.advise.cost_changes import (
     CostTrials,
     find_similar_machine_types,

@@ -10,26 +10,26 @@ from functools import cached_property, partial
 from typing import NamedTuple
 
 from gxsim.analysis.base.change import Change
+from gxsim.analysis.base.runs.failures import zone_failures
 from gxsim.analysis.capacity.changes import change_input
 from gxsim.analysis.capacity.future_pods import FuturePods
 from gxsim.analysis.capacity.sizing.limit import LOSS, RESERVE, STAYING
 from gxsim.analysis.capacity.sizing.problem import NO_ZONE, SizingProblem
 from gxsim.analysis.capacity.sizing.result import REMOVED, SCHEDULED, Sizing
 from gxsim.analysis.capacity.sizing.verification import SavingsVerifier
-from gxsim.analysis.drain.blockers import LOST_VOTER, LOST_WEBHOOK
-from gxsim.analysis.drain.node_removal import (
+from gxsim.analysis.fit.checker import find_shortage
+from gxsim.analysis.fit.placement.cost import is_spot_at_list_price, summarise_cost
+from gxsim.analysis.fit.sampling import FailureTolerance
+from gxsim.analysis.fixes.edits.edits import join_edits, parse_edits
+from gxsim.analysis.fixes.edits.revisions import Revision
+from gxsim.analysis.inputs.edit import Documents, Edit
+from gxsim.analysis.questions.drain.blockers import LOST_VOTER, LOST_WEBHOOK
+from gxsim.analysis.questions.drain.node_removal import (
     MAX_SIMULATED_DRAINS,
     describe_drain_side_effect,
     describe_removal_caveats,
     list_drain_obstacles,
 )
-from gxsim.analysis.edits.edits import join_edits, parse_edits
-from gxsim.analysis.edits.revisions import Revision
-from gxsim.analysis.fit.checker import find_shortage
-from gxsim.analysis.fit.sampling import FailureTolerance
-from gxsim.analysis.inputs.edit import Documents, Edit
-from gxsim.analysis.placement.cost import is_spot_at_list_price, summarise_cost
-from gxsim.analysis.runs.failures import zone_failures
 from gxsim.commands.changes.advise.trials import (
     HARMS,
     NO_GAIN,

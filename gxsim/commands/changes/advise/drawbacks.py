@@ -6,8 +6,8 @@ from typing import Annotated
 
 import numpy as np
 
-from gxsim.analysis.advice.whole_plan import WholePlan
-from gxsim.analysis.runs.runner import SimulationStart
+from gxsim.analysis.base.runs.runner import SimulationStart
+from gxsim.analysis.fixes.advice.whole_plan import WholePlan
 from gxsim.commands.changes.advise.further_risks import FORECAST_PATHS
 from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.simulation.storage.forecast import FULL, P50, forecast_storage, has_hard_limit

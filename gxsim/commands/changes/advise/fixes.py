@@ -2,9 +2,9 @@
 
 from collections.abc import Iterator, Sequence
 
-from gxsim.analysis.advice.fix_sentences import describe_downtime
 from gxsim.analysis.base.fix_table import Fix, Label, Measure, MeasuredFinding
-from gxsim.analysis.remediation.fixes import NOT_SIMULATED
+from gxsim.analysis.fixes.advice.fix_sentences import describe_downtime
+from gxsim.analysis.fixes.remediation.fixes import NOT_SIMULATED
 from gxsim.commands.changes.advise.trials import GAINS, HEADROOM, PRICE, GainRow, Recommendation
 from gxsim.loader.nodes.prices import format_money
 from gxsim.util.sentences import Option, Sentence, gxsim_command

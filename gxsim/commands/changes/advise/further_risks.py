@@ -7,21 +7,21 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 
 from gxsim.analysis.base.fix_table import Fix, Label, list_fixes, select_fixes
+from gxsim.analysis.base.runs.runner import SimulationStart
 from gxsim.analysis.capacity.load.load_headroom import find_load_limits
 from gxsim.analysis.capacity.load.load_result import NOW
-from gxsim.analysis.drain.drain_run import find_drain_blockers, find_suspect_nodes
-from gxsim.analysis.edits.load import LoadScope
-from gxsim.analysis.edits.revisions import Revision
-from gxsim.analysis.remediation.outcomes import count_affordable_nodes
-from gxsim.analysis.runs.runner import SimulationStart
-from gxsim.analysis.targets.stakes import Urgency
-from gxsim.analysis.utilisation.meter import has_load
+from gxsim.analysis.failures.targets.stakes import Urgency
+from gxsim.analysis.fit.utilisation.meter import has_load
+from gxsim.analysis.fixes.edits.load import LoadScope
+from gxsim.analysis.fixes.edits.revisions import Revision
+from gxsim.analysis.fixes.remediation.outcomes import count_affordable_nodes
+from gxsim.analysis.questions.drain.drain_run import find_drain_blockers, find_suspect_nodes
 from gxsim.commands.changes.advise.trials import DISK, DRAIN, OVERLOAD
 from gxsim.simulation.reasons import Reason
 from gxsim.simulation.storage.forecast import FULL, P50, has_hard_limit
 from gxsim.simulation.storage.plan import StorageRow, has_storage_growth
-lazy from gxsim.analysis.drain.fixes import DrainRecords
-lazy from gxsim.analysis.drain.upgrade import upgrade
+lazy from gxsim.analysis.questions.drain.fixes import DrainRecords
+lazy from gxsim.analysis.questions.drain.upgrade import upgrade
 lazy from gxsim.commands.capacity.forecast.fixes.subjects import disk_key
 lazy from gxsim.commands.capacity.forecast.forecast import forecast
 lazy from gxsim.commands.capacity.headroom.headroom import headroom

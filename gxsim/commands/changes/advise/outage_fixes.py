@@ -7,25 +7,25 @@ from functools import cached_property, partial
 
 from msgspec import structs
 
-from gxsim.analysis.advice.adviser import Adviser
-from gxsim.analysis.advice.failure_trials import FailureTrials
-from gxsim.analysis.advice.risk_fixes import RiskFixes
-from gxsim.analysis.advice.try_fix import TrialBudget
-from gxsim.analysis.advice.whole_plan import PlanChecker, WholePlan, list_steps
 from gxsim.analysis.base.change import format_options
 from gxsim.analysis.base.fix_table import Fix, Label, MeasuredFinding, select_fixes
 from gxsim.analysis.base.patch import Patch
-from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
-from gxsim.analysis.outage.comparison import DOWNTIME_NOISE_S
-from gxsim.analysis.outage.impact import Impact, is_route
-from gxsim.analysis.outage.simulated_failure import PERMANENT_FAILURE_HORIZON_S
-from gxsim.analysis.remediation.fixes import Objection, ObjectionCode
-from gxsim.analysis.remediation.outcomes import NODE
-from gxsim.analysis.remediation.plan import PatchPlan
-from gxsim.analysis.runs.failures import FailureKey
-from gxsim.analysis.targets.assessment import Assessment
-from gxsim.analysis.targets.risk_records import RiskRecord, list_cause_risks, rank_records, record_cause
-from gxsim.analysis.targets.root_causes import Harm, RootCause
+from gxsim.analysis.base.runs.failures import FailureKey
+from gxsim.analysis.failures.outage.comparison import DOWNTIME_NOISE_S
+from gxsim.analysis.failures.outage.impact import Impact, is_route
+from gxsim.analysis.failures.outage.simulated_failure import PERMANENT_FAILURE_HORIZON_S
+from gxsim.analysis.failures.targets.assessment import Assessment
+from gxsim.analysis.failures.targets.risk_records import RiskRecord, list_cause_risks, rank_records, record_cause
+from gxsim.analysis.failures.targets.root_causes import Harm, RootCause
+from gxsim.analysis.fixes.advice.adviser import Adviser
+from gxsim.analysis.fixes.advice.failure_trials import FailureTrials
+from gxsim.analysis.fixes.advice.risk_fixes import RiskFixes
+from gxsim.analysis.fixes.advice.try_fix import TrialBudget
+from gxsim.analysis.fixes.advice.whole_plan import PlanChecker, WholePlan, list_steps
+from gxsim.analysis.fixes.remediation.fixes import Objection, ObjectionCode
+from gxsim.analysis.fixes.remediation.outcomes import NODE
+from gxsim.analysis.fixes.remediation.plan import PatchPlan
+from gxsim.analysis.inputs.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.commands.changes.advise.trials import (
     HARMS,
     NO_GAIN,

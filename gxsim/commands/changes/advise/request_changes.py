@@ -17,11 +17,11 @@ from gxsim.analysis.capacity.requests.right_sizing import (
     sum_requests,
 )
 from gxsim.analysis.capacity.sizing.verification import SavingsVerifier
-from gxsim.analysis.edits.edits import parse_edits
-from gxsim.analysis.edits.lookup import WORKLOADS
-from gxsim.analysis.edits.revisions import Revision
-from gxsim.analysis.placement.increments import PodIncrement
-from gxsim.analysis.remediation.safety import check_edit
+from gxsim.analysis.fit.placement.increments import PodIncrement
+from gxsim.analysis.fixes.edits.edits import parse_edits
+from gxsim.analysis.fixes.edits.lookup import WORKLOADS
+from gxsim.analysis.fixes.edits.revisions import Revision
+from gxsim.analysis.fixes.remediation.safety import check_edit
 from gxsim.commands.changes.advise.cost_changes import find_survived_failures
 from gxsim.commands.changes.advise.trials import (
     HARMS,

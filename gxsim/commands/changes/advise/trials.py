@@ -6,8 +6,8 @@ from typing import Annotated, Any, NamedTuple
 from gxsim.analysis.base.change import Change
 from gxsim.analysis.base.fix_table import Fix
 from gxsim.analysis.base.patch import Patch
-from gxsim.analysis.placement.cost import ADDED, REMOVED, cost_table
-from gxsim.analysis.remediation.fixes import list_copied_nodes
+from gxsim.analysis.fit.placement.cost import ADDED, REMOVED, cost_table
+from gxsim.analysis.fixes.remediation.fixes import list_copied_nodes
 from gxsim.loader.nodes.cloned_nodes import with_cloned_nodes
 from gxsim.model.base.table import Joined, Row, TableSchema
 from gxsim.model.k8s.cluster import Cluster

@@ -5,22 +5,22 @@ from collections.abc import Hashable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property
 
-from gxsim.analysis.advice.adviser import Adviser
-from gxsim.analysis.advice.candidate import TrialFinding
-from gxsim.analysis.advice.failure_trials import FailureTrials
-from gxsim.analysis.advice.fix_sentences import describe_untried
-from gxsim.analysis.advice.question import ChangedCluster, Question, TrialReply
-from gxsim.analysis.advice.risk_fixes import MAX_BRIEF_GROUPS, RiskFixes
-from gxsim.analysis.advice.try_fix import explain_budget, try_fix
 from gxsim.analysis.base.fix_table import Fix, Label, Measure
 from gxsim.analysis.base.result import tables_by_name
-from gxsim.analysis.remediation.chooser import list_reason_codes
-from gxsim.analysis.remediation.pool_limits import raise_pool_limits_for_all
-from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.remediation.remedy import Remedy
-from gxsim.analysis.targets.risk_records import find_repeats
-from gxsim.analysis.targets.root_causes import ROOT_CAUSES, root_causes_table
-from gxsim.analysis.targets.tiers import MAX_BLOCKS, Tier, choose_leading, find_leading_tiers
+from gxsim.analysis.failures.targets.risk_records import find_repeats
+from gxsim.analysis.failures.targets.root_causes import ROOT_CAUSES, root_causes_table
+from gxsim.analysis.failures.targets.tiers import MAX_BLOCKS, Tier, choose_leading, find_leading_tiers
+from gxsim.analysis.fixes.advice.adviser import Adviser
+from gxsim.analysis.fixes.advice.candidate import TrialFinding
+from gxsim.analysis.fixes.advice.failure_trials import FailureTrials
+from gxsim.analysis.fixes.advice.fix_sentences import describe_untried
+from gxsim.analysis.fixes.advice.question import ChangedCluster, Question, TrialReply
+from gxsim.analysis.fixes.advice.risk_fixes import MAX_BRIEF_GROUPS, RiskFixes
+from gxsim.analysis.fixes.advice.try_fix import explain_budget, try_fix
+from gxsim.analysis.fixes.remediation.chooser import list_reason_codes
+from gxsim.analysis.fixes.remediation.pool_limits import raise_pool_limits_for_all
+from gxsim.analysis.fixes.remediation.proposal import Proposal
+from gxsim.analysis.fixes.remediation.remedy import Remedy
 from gxsim.commands.changes.check.problems import CheckProblem, Problems, assess_failures
 from gxsim.commands.changes.check.rule_run import RuleRun
 from gxsim.commands.changes.check.rules.workload_rules import PINNED

@@ -8,12 +8,12 @@ from dataclasses import replace
 from functools import cached_property
 from typing import NamedTuple
 
-from gxsim.analysis.outage.damage import Damage
-from gxsim.analysis.outage.ongoing_outages import find_down_workloads, find_ongoing_outages
-from gxsim.analysis.targets.assessment import Assessment, judge_damages
-from gxsim.analysis.targets.judge import Judge
-from gxsim.analysis.targets.risk_records import RiskRecord, is_screened_client, list_zone_causes, record_cause
-from gxsim.analysis.targets.root_causes import (
+from gxsim.analysis.failures.outage.damage import Damage
+from gxsim.analysis.failures.outage.ongoing_outages import find_down_workloads, find_ongoing_outages
+from gxsim.analysis.failures.targets.assessment import Assessment, judge_damages
+from gxsim.analysis.failures.targets.judge import Judge
+from gxsim.analysis.failures.targets.risk_records import RiskRecord, is_screened_client, list_zone_causes, record_cause
+from gxsim.analysis.failures.targets.root_causes import (
     Harm,
     JudgedFailure,
     RootCause,
@@ -21,7 +21,7 @@ from gxsim.analysis.targets.root_causes import (
     find_workload,
     focus_on_victim,
 )
-from gxsim.analysis.targets.stakes import Stake
+from gxsim.analysis.failures.targets.stakes import Stake
 from gxsim.commands.changes.check.rules import single_point_rules
 from gxsim.commands.changes.review.base.inspection import Inspection
 from gxsim.commands.changes.review.finding_stakes import find_subject, weigh_finding

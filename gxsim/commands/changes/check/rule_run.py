@@ -2,9 +2,9 @@
 
 from collections.abc import Callable, Collection, Iterable, Sequence
 
-from gxsim.analysis.gaps.assumed_cluster import on_assumed_nodes
-from gxsim.analysis.placement.place import place_case
-from gxsim.analysis.targets.suite import Suite
+from gxsim.analysis.failures.targets.suite import Suite
+from gxsim.analysis.fit.placement.place import place_case
+from gxsim.analysis.inputs.gaps.assumed_cluster import on_assumed_nodes
 from gxsim.commands.changes.check.rules import (
     access_rules,
     condition_rules,

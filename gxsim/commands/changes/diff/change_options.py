@@ -8,10 +8,10 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from gxsim.analysis.base.change import WITH, Change
-from gxsim.analysis.edits.edits import CHANGE_ORDER
-from gxsim.analysis.edits.plans import expand_plans
-from gxsim.analysis.edits.revisions import Revision
-from gxsim.analysis.edits.rollouts import combine_steps
+from gxsim.analysis.fixes.edits.edits import CHANGE_ORDER
+from gxsim.analysis.fixes.edits.plans import expand_plans
+from gxsim.analysis.fixes.edits.revisions import Revision
+from gxsim.analysis.fixes.edits.rollouts import combine_steps
 from gxsim.commands.changes.review.base.change import ClusterView, SimulatedChange, simulate_change
 from gxsim.commands.changes.review.source.sides import ChangeInputs
 from gxsim.loader.case import Case

@@ -8,17 +8,17 @@ from dataclasses import replace
 from math import inf
 from typing import Any
 
-from gxsim.analysis.advice.candidate import TrialFinding
-from gxsim.analysis.advice.fix_sentences import describe_gains, describe_untried
-from gxsim.analysis.advice.question import ChangedCluster, Question, TrialReply
-from gxsim.analysis.advice.try_fix import TrialBudget, choose_budget, try_fix
 from gxsim.analysis.base.change import WITH, Change
 from gxsim.analysis.base.fix_table import Fix, Label, MeasuredFinding, TrialTerms
-from gxsim.analysis.edits.revisions import Revision
-from gxsim.analysis.remediation.changes import set_field
-from gxsim.analysis.remediation.fixes import find_copied_node
-from gxsim.analysis.remediation.proposal import MAX_CANDIDATES, Proposal
-from gxsim.analysis.remediation.remedy import Remedy
+from gxsim.analysis.fixes.advice.candidate import TrialFinding
+from gxsim.analysis.fixes.advice.fix_sentences import describe_gains, describe_untried
+from gxsim.analysis.fixes.advice.question import ChangedCluster, Question, TrialReply
+from gxsim.analysis.fixes.advice.try_fix import TrialBudget, choose_budget, try_fix
+from gxsim.analysis.fixes.edits.revisions import Revision
+from gxsim.analysis.fixes.remediation.changes import set_field
+from gxsim.analysis.fixes.remediation.fixes import find_copied_node
+from gxsim.analysis.fixes.remediation.proposal import MAX_CANDIDATES, Proposal
+from gxsim.analysis.fixes.remediation.remedy import Remedy
 from gxsim.commands.changes.diff.finding_order import (
     ANY_RESTART,
     EDIT_RULES,

@@ -6,14 +6,14 @@ from pathlib import Path
 
 from gxsim.analysis.base.fix_table import FIXES, Fix, FixRow, defer_fixes, list_fixes, select_fixes
 from gxsim.analysis.base.verdict import Verdict, derive_verdict, fails_as_unknown
-from gxsim.analysis.comparison.placement_diff import (
+from gxsim.analysis.failures.targets.exceptions import EXCEPTIONS, ExceptionRow, suggest_last_day
+from gxsim.analysis.failures.targets.suite import Suite
+from gxsim.analysis.fixes.edits.rollout_tables import InterruptedServiceRow
+from gxsim.analysis.fixes.remediation.proposal import Proposal
+from gxsim.analysis.inputs.gap_needs import list_gap_needs
+from gxsim.analysis.questions.comparison.placement_diff import (
     Difference,
 )
-from gxsim.analysis.edits.rollout_tables import InterruptedServiceRow
-from gxsim.analysis.inputs.gap_needs import list_gap_needs
-from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.targets.exceptions import EXCEPTIONS, ExceptionRow, suggest_last_day
-from gxsim.analysis.targets.suite import Suite
 from gxsim.commands.changes.diff.finding_order import ANY_RESTART, is_about_deploying, order_findings
 from gxsim.commands.changes.diff.rules.connection_table import (
     CONNECTION_CHANGES,

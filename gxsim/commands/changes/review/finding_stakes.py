@@ -5,9 +5,9 @@ from dataclasses import replace
 from typing import Any
 
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.targets.importance import Rating
-from gxsim.analysis.targets.judge import Judge, Status
-from gxsim.analysis.targets.stakes import Stake, Urgency
+from gxsim.analysis.failures.targets.importance import Rating
+from gxsim.analysis.failures.targets.judge import Judge, Status
+from gxsim.analysis.failures.targets.stakes import Stake, Urgency
 from gxsim.commands.changes.review.findings import CONDITION, ERROR, SEVERITIES, WARNING, Finding, Key, qualified_name
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.cluster import SCALABLE_KINDS

@@ -9,16 +9,16 @@ from msgspec import Struct
 
 from gxsim.analysis.base.assumed_load import Assumption
 from gxsim.analysis.base.fix_table import Fix, FixRow, Label, list_fixes
+from gxsim.analysis.base.runs.preemption import Preemptor
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
-from gxsim.analysis.gaps.unknown_processes import notes_on_processes
-from gxsim.analysis.outage.impact import Impact
-from gxsim.analysis.remediation.pool_limits import raise_pool_limits_for_all
-from gxsim.analysis.remediation.proposal import Proposal, Remedy
-from gxsim.analysis.remediation.unblock import raise_quota_for_all
-from gxsim.analysis.runs.preemption import Preemptor
-from gxsim.analysis.targets.importance import ORDINARY, ImportanceNumber, ImportanceReason, Rating
-from gxsim.analysis.targets.judge import Judgement
-from gxsim.analysis.targets.severe_harm import SevereHarm
+from gxsim.analysis.failures.outage.impact import Impact
+from gxsim.analysis.failures.targets.importance import ORDINARY, ImportanceNumber, ImportanceReason, Rating
+from gxsim.analysis.failures.targets.judge import Judgement
+from gxsim.analysis.failures.targets.severe_harm import SevereHarm
+from gxsim.analysis.fixes.remediation.pool_limits import raise_pool_limits_for_all
+from gxsim.analysis.fixes.remediation.proposal import Proposal, Remedy
+from gxsim.analysis.fixes.remediation.unblock import raise_quota_for_all
+from gxsim.analysis.inputs.gaps.unknown_processes import notes_on_processes
 from gxsim.commands.changes.review.file_line import NOWHERE, FileLine
 from gxsim.errors import Argument, ScenarioError
 from gxsim.model.base.notes import Note

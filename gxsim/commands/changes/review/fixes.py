@@ -2,12 +2,12 @@
 
 from collections.abc import Iterable, Sequence
 
-from gxsim.analysis.advice.candidate import TrialFinding, draft_fix
-from gxsim.analysis.advice.fix_sentences import describe_downtime, describe_untried
 from gxsim.analysis.base.fix_table import Fix, Label, Measure, tabulate_fixes
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.remediation.fixes import Objection, ObjectionCode
-from gxsim.analysis.remediation.proposal import Proposal
+from gxsim.analysis.fixes.advice.candidate import TrialFinding, draft_fix
+from gxsim.analysis.fixes.advice.fix_sentences import describe_downtime, describe_untried
+from gxsim.analysis.fixes.remediation.fixes import Objection, ObjectionCode
+from gxsim.analysis.fixes.remediation.proposal import Proposal
 from gxsim.commands.changes.review.findings import (
     CLUSTER,
     ERROR,

@@ -8,32 +8,32 @@ from typing import NamedTuple
 
 from msgspec import structs
 
-from gxsim.analysis.advice.adviser import Adviser
-from gxsim.analysis.comparison.placement_diff import Difference
-from gxsim.analysis.drain.blockers import Obstacle
-from gxsim.analysis.drain.impacts import find_obstacle_impact
-from gxsim.analysis.outage.effects import Effect
-from gxsim.analysis.outage.find_impacts import find_impacts
-from gxsim.analysis.outage.impact import Impact, is_route, object_ref
-from gxsim.analysis.outage.impact_classes import ImpactClassifier
-from gxsim.analysis.outage.outages import CONTROL_PLANE
-from gxsim.analysis.outage.user_harms import UserHarm, find_user_harms
-from gxsim.analysis.placement.place import Placed
-from gxsim.analysis.remediation.control_plane import can_host_control_plane
-from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.remediation.propose import propose_control_plane_nodes
-from gxsim.analysis.remediation.remedy import Remedy
-from gxsim.analysis.targets.assessment import Assessment
-from gxsim.analysis.targets.judge import Judge, Judgement
-from gxsim.analysis.targets.mechanisms import Mechanism
-from gxsim.analysis.targets.root_causes import (
+from gxsim.analysis.failures.outage.effects import Effect
+from gxsim.analysis.failures.outage.find_impacts import find_impacts
+from gxsim.analysis.failures.outage.impact import Impact, is_route, object_ref
+from gxsim.analysis.failures.outage.impact_classes import ImpactClassifier
+from gxsim.analysis.failures.outage.outages import CONTROL_PLANE
+from gxsim.analysis.failures.outage.user_harms import UserHarm, find_user_harms
+from gxsim.analysis.failures.targets.assessment import Assessment
+from gxsim.analysis.failures.targets.judge import Judge, Judgement
+from gxsim.analysis.failures.targets.mechanisms import Mechanism
+from gxsim.analysis.failures.targets.root_causes import (
     JudgedFailure,
     RootCause,
     find_root_causes,
     find_workload,
     root_causes_table,
 )
-from gxsim.analysis.targets.severe_harm import SevereHarm, classify_severe_harm
+from gxsim.analysis.failures.targets.severe_harm import SevereHarm, classify_severe_harm
+from gxsim.analysis.fit.placement.place import Placed
+from gxsim.analysis.fixes.advice.adviser import Adviser
+from gxsim.analysis.fixes.remediation.control_plane import can_host_control_plane
+from gxsim.analysis.fixes.remediation.proposal import Proposal
+from gxsim.analysis.fixes.remediation.propose import propose_control_plane_nodes
+from gxsim.analysis.fixes.remediation.remedy import Remedy
+from gxsim.analysis.questions.comparison.placement_diff import Difference
+from gxsim.analysis.questions.drain.blockers import Obstacle
+from gxsim.analysis.questions.drain.impacts import find_obstacle_impact
 from gxsim.commands.changes.review.finding_stakes import DRAIN_RULE, find_subject
 from gxsim.commands.changes.review.findings import ERROR, NO_ENDPOINT, NOT_READY, Finding
 from gxsim.commands.changes.whatif.result import WhatIf

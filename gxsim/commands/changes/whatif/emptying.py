@@ -6,17 +6,17 @@ from typing import Annotated
 import numpy as np
 from msgspec import structs
 
+from gxsim.analysis.base.runs.parallel import map_failures
+from gxsim.analysis.base.state.pdb_eviction import eviction_blocker
 from gxsim.analysis.fit.checker import FitChecker
 from gxsim.analysis.fit.displaced_pods import NodeDisruption, is_reschedulable
 from gxsim.analysis.fit.outcomes import nodes_out_of_memory
-from gxsim.analysis.fit.sampling import MAX_NODE_SETS
-from gxsim.analysis.placement.replacement_admission import find_rejected_replacements
-from gxsim.analysis.placement.scale_down import (
+from gxsim.analysis.fit.placement.replacement_admission import find_rejected_replacements
+from gxsim.analysis.fit.placement.scale_down import (
     describe_keeping,
     describe_scale_down_blockers,
 )
-from gxsim.analysis.runs.parallel import map_failures
-from gxsim.analysis.state.pdb_eviction import eviction_blocker
+from gxsim.analysis.fit.sampling import MAX_NODE_SETS
 from gxsim.kube.node_pools.disruption import NodeDecision
 from gxsim.kube.scheduler import DEFAULT_PROFILE, SchedulerProfile
 from gxsim.kube.state import PENDING, ClusterState, pod_workload_kind

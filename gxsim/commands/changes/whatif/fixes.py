@@ -6,22 +6,22 @@ from dataclasses import replace
 from functools import partial
 from itertools import chain
 
-from gxsim.analysis.advice.adviser import Adviser, propose_for_races
-from gxsim.analysis.advice.candidate import TrialFinding, draft_fix
-from gxsim.analysis.advice.fix_sentences import describe_gains
-from gxsim.analysis.advice.question import ChangedCluster, TrialReply
 from gxsim.analysis.base.change import Change
 from gxsim.analysis.base.fix_table import Fix, Label, Measure, MeasuredFinding
 from gxsim.analysis.base.result import tables_by_name
-from gxsim.analysis.edits.revisions import Revision
-from gxsim.analysis.edits.rollout_tables import DRAIN_OBSTACLES
-from gxsim.analysis.outage.impact import Impact
-from gxsim.analysis.outage.races import Outcome
-from gxsim.analysis.placement.refusal_fixes import advise_on_pool_refusals
-from gxsim.analysis.remediation.chooser import list_reason_codes
-from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.runs.work_budget import WORK_PER_DISPLACED_POD, estimate_work
-from gxsim.analysis.targets.suite import Suite
+from gxsim.analysis.base.runs.work_budget import WORK_PER_DISPLACED_POD, estimate_work
+from gxsim.analysis.failures.outage.impact import Impact
+from gxsim.analysis.failures.outage.races import Outcome
+from gxsim.analysis.failures.targets.suite import Suite
+from gxsim.analysis.fit.placement.refusal_fixes import advise_on_pool_refusals
+from gxsim.analysis.fixes.advice.adviser import Adviser, propose_for_races
+from gxsim.analysis.fixes.advice.candidate import TrialFinding, draft_fix
+from gxsim.analysis.fixes.advice.fix_sentences import describe_gains
+from gxsim.analysis.fixes.advice.question import ChangedCluster, TrialReply
+from gxsim.analysis.fixes.edits.revisions import Revision
+from gxsim.analysis.fixes.edits.rollout_tables import DRAIN_OBSTACLES
+from gxsim.analysis.fixes.remediation.chooser import list_reason_codes
+from gxsim.analysis.fixes.remediation.proposal import Proposal
 from gxsim.commands.changes.diff.fixes import ChangeFixes, propose_old_values, with_nodes_first
 from gxsim.commands.changes.diff.result import DiffResult
 from gxsim.commands.changes.review.findings import ERROR, NO_ENDPOINT, Finding

@@ -5,25 +5,32 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
 from typing import Annotated
 
-from gxsim.analysis.after.final_state import FinalState
 from gxsim.analysis.base.change import Change
 from gxsim.analysis.base.fix_table import Fix, FixRow, defer_fixes, list_finding_fixes
 from gxsim.analysis.base.result import CommandResult, tables_by_name
+from gxsim.analysis.base.state.entry_nodes import entry_node_notes
 from gxsim.analysis.base.verdict import Verdict, fails_as_unknown
-from gxsim.analysis.comparison.placement_diff import Difference
-from gxsim.analysis.edits.revisions import Revision
-from gxsim.analysis.gaps.accepted_gaps import find_accepted_gaps
+from gxsim.analysis.failures.after.final_state import FinalState
+from gxsim.analysis.failures.outage.races import (
+    OrderRuns,
+    Outcome,
+    RaceRow,
+    combine_races,
+    races_in_namespace,
+    races_verdict,
+)
+from gxsim.analysis.failures.targets.root_causes import RootCauseRow
+from gxsim.analysis.failures.targets.suite import Suite, with_suite
+from gxsim.analysis.fit.placement.cost import CostRow, add_settled_cost, compute_saving
+from gxsim.analysis.fit.placement.local_images import notes_on_images
+from gxsim.analysis.fit.placement.place import Placed
+from gxsim.analysis.fit.placement.scale_down import ScaleDown, ScaleDownRow, predict_remaining_nodes, predict_scale_down
+from gxsim.analysis.fixes.edits.revisions import Revision
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
+from gxsim.analysis.inputs.gaps.accepted_gaps import find_accepted_gaps
 from gxsim.analysis.inputs.input_summary import InputSummary, missing_storage_class_notes
 from gxsim.analysis.inputs.missing_kinds import add_missing_kind_notes
-from gxsim.analysis.outage.races import OrderRuns, Outcome, RaceRow, combine_races, races_in_namespace, races_verdict
-from gxsim.analysis.placement.cost import CostRow, add_settled_cost, compute_saving
-from gxsim.analysis.placement.local_images import notes_on_images
-from gxsim.analysis.placement.place import Placed
-from gxsim.analysis.placement.scale_down import ScaleDown, ScaleDownRow, predict_remaining_nodes, predict_scale_down
-from gxsim.analysis.state.entry_nodes import entry_node_notes
-from gxsim.analysis.targets.root_causes import RootCauseRow
-from gxsim.analysis.targets.suite import Suite, with_suite
+from gxsim.analysis.questions.comparison.placement_diff import Difference
 from gxsim.commands.changes.check.rules.volume_space_rules import notes_on_unknown_disks
 from gxsim.commands.changes.diff.diff import review_revisions
 from gxsim.commands.changes.diff.result import DiffResult

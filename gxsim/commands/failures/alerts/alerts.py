@@ -9,22 +9,22 @@ import numpy as np
 
 from gxsim.analysis.base.fix_table import Fix, Label, tabulate_fixes
 from gxsim.analysis.base.result import tables_by_name
+from gxsim.analysis.base.runs.failures import Failure
+from gxsim.analysis.base.runs.parallel import map_failures
+from gxsim.analysis.base.runs.runner import SimulationStart
+from gxsim.analysis.base.runs.work_budget import estimate_work
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.gaps.gaps import touches_of_run
+from gxsim.analysis.failures.outage import standard_failures as standard
+from gxsim.analysis.failures.outage.denied_connections import denied_monitoring_table, uncertain_denial_notes
+from gxsim.analysis.failures.outage.standard_failures import standard_failures, standard_faults
 from gxsim.analysis.inputs.case import Input, resolve_case
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
+from gxsim.analysis.inputs.gaps.gaps import touches_of_run
 from gxsim.analysis.inputs.input_summary import InputSummary
 from gxsim.analysis.inputs.load_options import LoadOptions
-from gxsim.analysis.outage import standard_failures as standard
-from gxsim.analysis.outage.denied_connections import denied_monitoring_table, uncertain_denial_notes
-from gxsim.analysis.outage.standard_failures import standard_failures, standard_faults
-from gxsim.analysis.runs.failures import Failure
-from gxsim.analysis.runs.parallel import map_failures
-from gxsim.analysis.runs.runner import SimulationStart
-from gxsim.analysis.runs.work_budget import estimate_work
-from gxsim.analysis.scenario.alert_runs import AlertRuns
-from gxsim.analysis.scenario.expectations import evaluate_expectations
-from gxsim.analysis.scenario.monitored import summarise_monitored_input
+from gxsim.analysis.questions.scenario.alert_runs import AlertRuns
+from gxsim.analysis.questions.scenario.expectations import evaluate_expectations
+from gxsim.analysis.questions.scenario.monitored import summarise_monitored_input
 from gxsim.commands.failures.alerts.result import AlertConcern, Alerting, judge_failure
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.nodes.node_shape import EXAMPLE

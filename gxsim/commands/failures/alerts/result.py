@@ -8,8 +8,8 @@ from gxsim.analysis.base.fix_table import FixRow, tabulate_fixes
 from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.inputs.input_summary import InputSummary
-from gxsim.analysis.scenario.alert_runs import AbsentPrometheus
-from gxsim.analysis.scenario.expectations import ExpectationResult
+from gxsim.analysis.questions.scenario.alert_runs import AbsentPrometheus
+from gxsim.analysis.questions.scenario.expectations import ExpectationResult
 from gxsim.loader.case import Case
 from gxsim.model.base.table import Table
 from gxsim.model.prometheus.alert_verdicts import WITHOUT_NEED

@@ -13,12 +13,12 @@ from typing import Any, Unpack
 from gxsim.analysis.base.fix_table import FIXES, Fix, FixRow, tabulate_fixes
 from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
-from gxsim.analysis.edits.edits import Changes, list_changes
-from gxsim.analysis.edits.revisions import apply_changes
-from gxsim.analysis.gaps.external_controllers import workloads_on_nodes
-from gxsim.analysis.gaps.pool_notes import add_notes_on_all_pools
+from gxsim.analysis.fixes.edits.edits import Changes, list_changes
+from gxsim.analysis.fixes.edits.revisions import apply_changes
 from gxsim.analysis.inputs.case import Input, Scheduler, resolve_case
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
+from gxsim.analysis.inputs.gaps.external_controllers import workloads_on_nodes
+from gxsim.analysis.inputs.gaps.pool_notes import add_notes_on_all_pools
 from gxsim.analysis.inputs.input_summary import InputSummary, summarise_input
 from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.commands.failures.availability.fault_tree.bounds import UnavailabilitySample

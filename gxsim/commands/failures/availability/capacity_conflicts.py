@@ -10,12 +10,12 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.analysis.base.runs.control_plane_failures import ControlPlaneFailures
+from gxsim.analysis.base.runs.parallel import Nodes, map_failures
+from gxsim.analysis.base.runs.runner import SimulationStart
 from gxsim.analysis.fit.checker import FitChecker
 from gxsim.analysis.fit.displaced_pods import NodeDisruption, is_reschedulable
 from gxsim.analysis.fit.outcomes import Rescheduling, pending_despite_pools
-from gxsim.analysis.runs.control_plane_failures import ControlPlaneFailures
-from gxsim.analysis.runs.parallel import Nodes, map_failures
-from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.commands.failures.availability.failover_nodes import FailoverNodes
 from gxsim.commands.failures.availability.fault_tree.system import RepairablePart
 from gxsim.kube.kubelet.memory import MemoryUse

@@ -5,8 +5,8 @@ from collections.abc import Iterable, Iterator, Mapping
 from enum import Enum, auto
 from typing import NamedTuple
 
-from gxsim.analysis.outage.ingress_paths import describe_blocked_ingress
-from gxsim.analysis.state.volume_replicas import find_sole_replica_nodes
+from gxsim.analysis.base.state.volume_replicas import find_sole_replica_nodes
+from gxsim.analysis.failures.outage.ingress_paths import describe_blocked_ingress
 from gxsim.commands.failures.availability import rates as kinds
 from gxsim.commands.failures.availability.components import PartFailure, has_data_in_host_path
 from gxsim.commands.failures.availability.fault_tree.histories import YEAR_S

@@ -4,10 +4,10 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
-from gxsim.analysis.outage.failure_sweep import build_faults
-from gxsim.analysis.outage.simulated_failure import area_outage_fault, build_target_faults
-from gxsim.analysis.outage.standard_failures import COMPONENT_FAILURES
-from gxsim.analysis.runs.runner import SimulationStart, node_stop_fault
+from gxsim.analysis.base.runs.runner import SimulationStart, node_stop_fault
+from gxsim.analysis.failures.outage.failure_sweep import build_faults
+from gxsim.analysis.failures.outage.simulated_failure import area_outage_fault, build_target_faults
+from gxsim.analysis.failures.outage.standard_failures import COMPONENT_FAILURES
 from gxsim.commands.failures.availability.fault_tree.system import RepairablePart
 from gxsim.commands.failures.availability.rates import CONTROL_PLANE, DISK, HOUR_S, LINK, NODE, POD, ZONE, PartRate
 from gxsim.commands.failures.availability.steady_state import FailureFreeState

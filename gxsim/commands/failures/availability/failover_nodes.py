@@ -6,8 +6,8 @@ from collections.abc import Collection, Sequence
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.placement.replacement_fit import ReplacementFit
-from gxsim.analysis.runs.runner import SimulationStart
+from gxsim.analysis.base.runs.runner import SimulationStart
+from gxsim.analysis.fit.placement.replacement_fit import ReplacementFit
 from gxsim.commands.failures.availability.components import PartFailure
 from gxsim.commands.failures.availability.effects import BasicEvents
 from gxsim.commands.failures.availability.fault_tree.system import FALSE, FailureEffect

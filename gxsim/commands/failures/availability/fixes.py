@@ -3,14 +3,14 @@
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from gxsim.analysis.advice.candidate import TrialFinding, draft_fix
-from gxsim.analysis.advice.fix_sentences import describe_untried
 from gxsim.analysis.base.fix_table import Fix, Label
-from gxsim.analysis.outage.impact_classes import ImpactClassifier
-from gxsim.analysis.remediation.causes import TooFewPods, find_too_few_pods
-from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.remediation.propose import propose_control_plane, propose_fix
-from gxsim.analysis.remediation.remedy_finder import RemedyFinder
+from gxsim.analysis.failures.outage.impact_classes import ImpactClassifier
+from gxsim.analysis.fixes.advice.candidate import TrialFinding, draft_fix
+from gxsim.analysis.fixes.advice.fix_sentences import describe_untried
+from gxsim.analysis.fixes.remediation.causes import TooFewPods, find_too_few_pods
+from gxsim.analysis.fixes.remediation.proposal import Proposal
+from gxsim.analysis.fixes.remediation.propose import propose_control_plane, propose_fix
+from gxsim.analysis.fixes.remediation.remedy_finder import RemedyFinder
 from gxsim.commands.failures.availability.rates import ZONE
 from gxsim.commands.failures.availability.structure import ClusterFaultTree
 from gxsim.simulation.dependencies.graph import PATH, Vertex

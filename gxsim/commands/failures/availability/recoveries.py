@@ -10,8 +10,8 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.outage.failure_sweep import FailureSweep
-from gxsim.analysis.outage.simulated_failure import RECOVERY_S
+from gxsim.analysis.failures.outage.failure_sweep import FailureSweep
+from gxsim.analysis.failures.outage.simulated_failure import RECOVERY_S
 from gxsim.commands.failures.availability.components import PartFailure
 from gxsim.commands.failures.availability.steady_state import FailureFreeState
 from gxsim.kube.state import PENDING, ClusterState, pod_workload_kind

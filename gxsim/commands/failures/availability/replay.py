@@ -6,8 +6,8 @@ from typing import Any
 
 import numpy as np
 
-from gxsim.analysis.outage.simulated_failure import failure_horizon_s
-from gxsim.analysis.runs.runner import SimulationStart
+from gxsim.analysis.base.runs.runner import SimulationStart
+from gxsim.analysis.failures.outage.simulated_failure import failure_horizon_s
 from gxsim.commands.failures.availability.components import PartFailure, list_part_failures
 from gxsim.commands.failures.availability.rates import DISK, NODE, resolve_rates
 from gxsim.commands.failures.availability.steady_state import FailureFreeState, find_steady_state

@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.runs.runner import SimulationStart
+from gxsim.analysis.base.runs.runner import SimulationStart
 from gxsim.commands.failures.availability.capacity_conflicts import CapacityConflicts
 from gxsim.commands.failures.availability.components import PartFailure
 from gxsim.commands.failures.availability.effects import BasicEvents

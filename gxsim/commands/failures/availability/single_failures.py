@@ -4,11 +4,11 @@ import math
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 
-from gxsim.analysis.outage.impact_classes import ImpactClassifier
-from gxsim.analysis.outage.ingress_paths import IngressPaths
-from gxsim.analysis.runs.parallel import map_failures
-from gxsim.analysis.runs.work_budget import estimate_work
-from gxsim.analysis.state.service_status import find_service_statuses
+from gxsim.analysis.base.runs.parallel import map_failures
+from gxsim.analysis.base.runs.work_budget import estimate_work
+from gxsim.analysis.base.state.service_status import find_service_statuses
+from gxsim.analysis.failures.outage.impact_classes import ImpactClassifier
+from gxsim.analysis.failures.outage.ingress_paths import IngressPaths
 from gxsim.commands.failures.availability import rates as kinds
 from gxsim.commands.failures.availability.components import PartFailure, find_node_local_data, list_part_failures
 from gxsim.commands.failures.availability.effects import BasicEvents

@@ -5,9 +5,9 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.outage.failure_sweep import FailureSweep
-from gxsim.analysis.runs.failures import BEGIN_S
-from gxsim.analysis.runs.runner import SimulationStart
+from gxsim.analysis.base.runs.failures import BEGIN_S
+from gxsim.analysis.base.runs.runner import SimulationStart
+from gxsim.analysis.failures.outage.failure_sweep import FailureSweep
 from gxsim.commands.failures.availability.timers import ClusterTimers
 from gxsim.kube.state.selection import one_off_pods
 from gxsim.simulation.dependencies.health import Health

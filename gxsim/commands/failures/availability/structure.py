@@ -8,7 +8,7 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cache, partial
 
-from gxsim.analysis.runs.runner import SimulationStart
+from gxsim.analysis.base.runs.runner import SimulationStart
 from gxsim.commands.failures.availability import rates as kinds
 from gxsim.commands.failures.availability.caveats import Caveat, find_caveats, list_assumptions
 from gxsim.commands.failures.availability.components import PartFailure

@@ -4,10 +4,10 @@ from collections.abc import Collection, Mapping
 from functools import cached_property
 from typing import NamedTuple
 
-from gxsim.analysis.outage.find_impacts import WITHOUT_OUTAGE
-from gxsim.analysis.outage.impact_classes import ImpactClassifier
-from gxsim.analysis.outage.ingress_paths import BlockedIngress, IngressPaths
-from gxsim.analysis.state.service_status import ServiceStatus, find_planned_paths
+from gxsim.analysis.base.state.service_status import ServiceStatus, find_planned_paths
+from gxsim.analysis.failures.outage.find_impacts import WITHOUT_OUTAGE
+from gxsim.analysis.failures.outage.impact_classes import ImpactClassifier
+from gxsim.analysis.failures.outage.ingress_paths import BlockedIngress, IngressPaths
 from gxsim.errors import ScenarioError
 from gxsim.simulation.dependencies.entry_nodes import active_populations
 from gxsim.simulation.dependencies.graph import CHANNEL, ENTRY, GROUP, PATH, SERVICE, Vertex, service_vertex

@@ -7,7 +7,7 @@ from dataclasses import fields
 
 import numpy as np
 
-from gxsim.analysis.runs.runner import SimulationStart
+from gxsim.analysis.base.runs.runner import SimulationStart
 from gxsim.kube.kubelet.pod_timing import PodLifecycles
 from gxsim.model.k8s.control_plane import ControlPlane, Kubelet
 from gxsim.model.k8s.pod import Probe

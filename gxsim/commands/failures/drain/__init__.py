@@ -1,1 +1,1 @@
-"""The report of ``gxsim drain``. Other commands share its calculation, which is in ``analysis.drain``."""
+"""The report of ``gxsim drain``. Other commands share its calculation, which is in ``analysis.questions.drain``."""

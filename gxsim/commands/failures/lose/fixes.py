@@ -2,21 +2,21 @@
 
 from collections.abc import Callable, Iterator
 
-from gxsim.analysis.advice.adviser import Adviser
-from gxsim.analysis.advice.candidate import TrialFinding
-from gxsim.analysis.advice.failure_trials import AskedEvent, EventOutcome, FailureTrials
-from gxsim.analysis.advice.risk_fixes import PENDING_PODS, RiskFixes, build_manual_finding, build_other_findings
-from gxsim.analysis.advice.try_fix import TrialBudget
 from gxsim.analysis.base.fix_table import Fix
+from gxsim.analysis.base.runs.runner import SimulationStart
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.outage.effects import Effect, MissingPods
-from gxsim.analysis.outage.failure_sweep import FailureSweep
-from gxsim.analysis.outage.find_impacts import is_race
-from gxsim.analysis.outage.impact import Impact, is_route
-from gxsim.analysis.outage.quorum_loss import find_kept_quorums
-from gxsim.analysis.runs.runner import SimulationStart
-from gxsim.analysis.targets.event_risks import EventRecords
-from gxsim.analysis.targets.judge import Status
+from gxsim.analysis.failures.outage.effects import Effect, MissingPods
+from gxsim.analysis.failures.outage.failure_sweep import FailureSweep
+from gxsim.analysis.failures.outage.find_impacts import is_race
+from gxsim.analysis.failures.outage.impact import Impact, is_route
+from gxsim.analysis.failures.outage.quorum_loss import find_kept_quorums
+from gxsim.analysis.failures.targets.event_risks import EventRecords
+from gxsim.analysis.failures.targets.judge import Status
+from gxsim.analysis.fixes.advice.adviser import Adviser
+from gxsim.analysis.fixes.advice.candidate import TrialFinding
+from gxsim.analysis.fixes.advice.failure_trials import AskedEvent, EventOutcome, FailureTrials
+from gxsim.analysis.fixes.advice.risk_fixes import PENDING_PODS, RiskFixes, build_manual_finding, build_other_findings
+from gxsim.analysis.fixes.advice.try_fix import TrialBudget
 from gxsim.commands.failures.lose.immediate_impact import ImmediateImpact
 from gxsim.commands.failures.lose.result import LossAnswer
 from gxsim.model.base.object_ref import CLUSTER

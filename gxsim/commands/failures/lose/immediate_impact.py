@@ -8,23 +8,23 @@ from dataclasses import dataclass, field, replace
 
 from msgspec import structs
 
-from gxsim.analysis.advice.lazy_fixes import LazyFixes
-from gxsim.analysis.advice.needs import with_needs
 from gxsim.analysis.base.arguments import check_namespace
 from gxsim.analysis.base.fix_table import FixRow
 from gxsim.analysis.base.gate import fails_gate
 from gxsim.analysis.base.result import CommandResult, tables_by_name
+from gxsim.analysis.base.runs.failures import BEGIN_S
+from gxsim.analysis.base.runs.runner import SimulationStart
 from gxsim.analysis.base.verdict import Verdict
+from gxsim.analysis.failures.outage.find_impacts import find_impacts, outage_impacts
+from gxsim.analysis.failures.outage.immediate_failure import record_immediate_failure
+from gxsim.analysis.failures.outage.impact import Impact, impacts_table
+from gxsim.analysis.failures.outage.impact_classes import ImpactClassifier
+from gxsim.analysis.failures.targets.assessment import Assessment
+from gxsim.analysis.failures.targets.root_causes import RootCause, root_causes_table
+from gxsim.analysis.fixes.advice.lazy_fixes import LazyFixes
+from gxsim.analysis.fixes.advice.needs import with_needs
 from gxsim.analysis.inputs.input_summary import InputSummary, summarise_input
 from gxsim.analysis.inputs.missing_kinds import add_missing_kind_notes
-from gxsim.analysis.outage.find_impacts import find_impacts, outage_impacts
-from gxsim.analysis.outage.immediate_failure import record_immediate_failure
-from gxsim.analysis.outage.impact import Impact, impacts_table
-from gxsim.analysis.outage.impact_classes import ImpactClassifier
-from gxsim.analysis.runs.failures import BEGIN_S
-from gxsim.analysis.runs.runner import SimulationStart
-from gxsim.analysis.targets.assessment import Assessment
-from gxsim.analysis.targets.root_causes import RootCause, root_causes_table
 from gxsim.commands.failures.lose.result import SERVICES_AFTER_LOSS
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case

@@ -5,31 +5,31 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Annotated
 
-from gxsim.analysis.advice.lazy_fixes import LazyFixes
-from gxsim.analysis.advice.needs import with_needs
-from gxsim.analysis.advice.pending_fixes import propose_for_failures, root_causes_with_fixes
-from gxsim.analysis.after.final_state import FinalState
 from gxsim.analysis.base.fix_table import FixRow
 from gxsim.analysis.base.gate import fails_gate
 from gxsim.analysis.base.result import CommandResult, tables_by_name
+from gxsim.analysis.base.runs.failures import BEGIN_S
 from gxsim.analysis.base.verdict import Verdict
+from gxsim.analysis.failures.after.final_state import FinalState
+from gxsim.analysis.failures.outage.effects import StoreLoss
+from gxsim.analysis.failures.outage.failed_jobs import FailedJobRow, FailedPodRow
+from gxsim.analysis.failures.outage.impact import Impact, impacts_table, worst_verdict
+from gxsim.analysis.failures.outage.lost_data import LocalVolumeRow
+from gxsim.analysis.failures.outage.lost_files import EmptyDirRow, HostPathRow
+from gxsim.analysis.failures.outage.missing_pods import MissingPodsRow
+from gxsim.analysis.failures.outage.out_of_memory import OutOfMemoryRow
+from gxsim.analysis.failures.outage.quorum_loss import LostQuorumRow, LostVoterRow, find_group_clients
+from gxsim.analysis.failures.outage.races import POD_OUTCOMES, RACES, PendingAtEndRow, RaceRow, race_objects
+from gxsim.analysis.failures.outage.webhook_rejections import WebhookRejectionRow
+from gxsim.analysis.failures.targets.assessment import Assessment
+from gxsim.analysis.failures.targets.root_causes import RootCause
+from gxsim.analysis.fit.placement.restart_tables import NotRestartableRow
+from gxsim.analysis.fixes.advice.lazy_fixes import LazyFixes
+from gxsim.analysis.fixes.advice.needs import with_needs
+from gxsim.analysis.fixes.advice.pending_fixes import propose_for_failures, root_causes_with_fixes
+from gxsim.analysis.fixes.remediation.causes import Unavailability
+from gxsim.analysis.fixes.remediation.proposal import Proposal
 from gxsim.analysis.inputs.input_summary import InputSummary
-from gxsim.analysis.outage.effects import StoreLoss
-from gxsim.analysis.outage.failed_jobs import FailedJobRow, FailedPodRow
-from gxsim.analysis.outage.impact import Impact, impacts_table, worst_verdict
-from gxsim.analysis.outage.lost_data import LocalVolumeRow
-from gxsim.analysis.outage.lost_files import EmptyDirRow, HostPathRow
-from gxsim.analysis.outage.missing_pods import MissingPodsRow
-from gxsim.analysis.outage.out_of_memory import OutOfMemoryRow
-from gxsim.analysis.outage.quorum_loss import LostQuorumRow, LostVoterRow, find_group_clients
-from gxsim.analysis.outage.races import POD_OUTCOMES, RACES, PendingAtEndRow, RaceRow, race_objects
-from gxsim.analysis.outage.webhook_rejections import WebhookRejectionRow
-from gxsim.analysis.placement.restart_tables import NotRestartableRow
-from gxsim.analysis.remediation.causes import Unavailability
-from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.runs.failures import BEGIN_S
-from gxsim.analysis.targets.assessment import Assessment
-from gxsim.analysis.targets.root_causes import RootCause
 from gxsim.kube.node_pools.controller import handles_notices
 from gxsim.kube.state import ClusterState
 from gxsim.kube.state.node_pools import PoolActivity

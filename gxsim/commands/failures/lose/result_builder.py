@@ -11,20 +11,20 @@ from functools import cached_property
 import numpy as np
 from msgspec import structs
 
+from gxsim.analysis.base.runs.failures import BEGIN_S
+from gxsim.analysis.base.state.reported_trouble import find_current_reports
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.inputs.input_summary import InputSummary, get_summary
-from gxsim.analysis.inputs.missing_kinds import add_missing_kind_notes, has_preempted
-from gxsim.analysis.outage.connection_errors import NO_TARGETS, ErrorTolerance, RunErrors
-from gxsim.analysis.outage.data_recovery import DiskContents
-from gxsim.analysis.outage.detectors import detect_impacts, find_new_denials
-from gxsim.analysis.outage.effects import Effect
-from gxsim.analysis.outage.failed_jobs import (
+from gxsim.analysis.failures.outage.connection_errors import NO_TARGETS, ErrorTolerance, RunErrors
+from gxsim.analysis.failures.outage.data_recovery import DiskContents
+from gxsim.analysis.failures.outage.detectors import detect_impacts, find_new_denials
+from gxsim.analysis.failures.outage.effects import Effect
+from gxsim.analysis.failures.outage.failed_jobs import (
     failed_jobs_table,
     failed_pods_table,
     find_affected_jobs,
     scoped_job_tables,
 )
-from gxsim.analysis.outage.find_impacts import (
+from gxsim.analysis.failures.outage.find_impacts import (
     find_impacts,
     judge_preexisting,
     other_run_impacts,
@@ -32,25 +32,29 @@ from gxsim.analysis.outage.find_impacts import (
     race_impacts,
     with_order_shares,
 )
-from gxsim.analysis.outage.impact import WORKLOAD, Impact, object_ref
-from gxsim.analysis.outage.impact_classes import ImpactClassifier
-from gxsim.analysis.outage.lost_data import LostData
-from gxsim.analysis.outage.lost_files import (
+from gxsim.analysis.failures.outage.impact import WORKLOAD, Impact, object_ref
+from gxsim.analysis.failures.outage.impact_classes import ImpactClassifier
+from gxsim.analysis.failures.outage.lost_data import LostData
+from gxsim.analysis.failures.outage.lost_files import (
     empty_dirs_table,
     find_cleared_empty_dirs,
     host_paths_table,
 )
-from gxsim.analysis.outage.missing_pods import missing_pods_table
-from gxsim.analysis.outage.ongoing_outages import is_foundation_outage, report_impact
-from gxsim.analysis.outage.out_of_memory import out_of_memory_table
-from gxsim.analysis.outage.outage_reasons import OutageReasons, find_endpoint_losses, find_uncertain_recoveries
-from gxsim.analysis.outage.quorum_loss import find_lost_quorums, find_lost_voters, find_workloads_with_hung_volumes
-from gxsim.analysis.outage.races import pending_at_end_table
-from gxsim.analysis.outage.simulated_failure import SimulatedFailure
-from gxsim.analysis.outage.webhook_rejections import webhook_rejections_table
-from gxsim.analysis.placement.restart_tables import build_not_restartable_table
-from gxsim.analysis.runs.failures import BEGIN_S
-from gxsim.analysis.state.reported_trouble import find_current_reports
+from gxsim.analysis.failures.outage.missing_pods import missing_pods_table
+from gxsim.analysis.failures.outage.ongoing_outages import is_foundation_outage, report_impact
+from gxsim.analysis.failures.outage.out_of_memory import out_of_memory_table
+from gxsim.analysis.failures.outage.outage_reasons import OutageReasons, find_endpoint_losses, find_uncertain_recoveries
+from gxsim.analysis.failures.outage.quorum_loss import (
+    find_lost_quorums,
+    find_lost_voters,
+    find_workloads_with_hung_volumes,
+)
+from gxsim.analysis.failures.outage.races import pending_at_end_table
+from gxsim.analysis.failures.outage.simulated_failure import SimulatedFailure
+from gxsim.analysis.failures.outage.webhook_rejections import webhook_rejections_table
+from gxsim.analysis.fit.placement.restart_tables import build_not_restartable_table
+from gxsim.analysis.inputs.input_summary import InputSummary, get_summary
+from gxsim.analysis.inputs.missing_kinds import add_missing_kind_notes, has_preempted
 from gxsim.commands.failures.lose.result import (
     SERVICES_AFTER_LOSS,
     WORKLOADS_WITHOUT_SERVICE,

@@ -3,10 +3,10 @@
 import math
 from collections.abc import Iterator
 
-from gxsim.analysis.advice.adviser import propose_for_impact
 from gxsim.analysis.base.fix_table import Fix, Label
-from gxsim.analysis.outage.effects import Effect
-from gxsim.analysis.scenario.quorum_tables import CONSENSUS_GROUPS, QUORUM_DOMAINS, ConsensusGroupRow
+from gxsim.analysis.failures.outage.effects import Effect
+from gxsim.analysis.fixes.advice.adviser import propose_for_impact
+from gxsim.analysis.questions.scenario.quorum_tables import CONSENSUS_GROUPS, QUORUM_DOMAINS, ConsensusGroupRow
 from gxsim.commands.failures.quorum.result import QuorumAnswer
 from gxsim.util.units import counted, listed, plural
 

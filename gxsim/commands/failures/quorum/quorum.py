@@ -6,20 +6,21 @@ from dataclasses import replace
 
 from gxsim.analysis.base.fix_table import tabulate_fixes
 from gxsim.analysis.base.result import tables_by_name
-from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes, with_nodes_assumed
-from gxsim.analysis.gaps.gaps import touches_of_node_failures
+from gxsim.analysis.base.runs.failures import Failure, list_failure_domains, node_failures
+from gxsim.analysis.base.runs.runner import RunSpec, SimulationStart, simulate_failures
+from gxsim.analysis.base.state.initial_state import build_initial_state, tie_breaker
+from gxsim.analysis.failures.outage.effects import Effect
+from gxsim.analysis.failures.outage.find_impacts import denial_impact, filter_impacts, outage_impacts
+from gxsim.analysis.failures.outage.impact import Impact, sort_impacts
+from gxsim.analysis.failures.outage.quorum_domains import Voters, find_quorum_risks, follow_voters, list_initial_voters
+from gxsim.analysis.failures.outage.slow_etcd import find_slow_etcd
 from gxsim.analysis.inputs.case import Input, resolve_case
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
+from gxsim.analysis.inputs.gaps.assumed_cluster import has_assumed_nodes, with_nodes_assumed
+from gxsim.analysis.inputs.gaps.gaps import touches_of_node_failures
 from gxsim.analysis.inputs.input_summary import InputSummary, summarise_input
 from gxsim.analysis.inputs.load_options import LoadOptions
-from gxsim.analysis.outage.effects import Effect
-from gxsim.analysis.outage.find_impacts import denial_impact, filter_impacts, outage_impacts
-from gxsim.analysis.outage.impact import Impact, sort_impacts
-from gxsim.analysis.outage.quorum_domains import Voters, find_quorum_risks, follow_voters, list_initial_voters
-from gxsim.analysis.outage.slow_etcd import find_slow_etcd
-from gxsim.analysis.runs.failures import Failure, list_failure_domains, node_failures
-from gxsim.analysis.runs.runner import RunSpec, SimulationStart, simulate_failures
-from gxsim.analysis.scenario.quorum_tables import (
+from gxsim.analysis.questions.scenario.quorum_tables import (
     FAILOVER,
     DetectedGroup,
     domain_table,
@@ -27,7 +28,6 @@ from gxsim.analysis.scenario.quorum_tables import (
     static_quorum_tables,
     worst_moment_table,
 )
-from gxsim.analysis.state.initial_state import build_initial_state, tie_breaker
 from gxsim.commands.failures.quorum.fixes import find_fixes
 from gxsim.commands.failures.quorum.result import QuorumAnswer
 from gxsim.errors import ScenarioError

@@ -6,10 +6,10 @@ from dataclasses import dataclass, field
 from gxsim.analysis.base.fix_table import FixRow
 from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.base.verdict import Verdict
+from gxsim.analysis.failures.outage.effects import Effect
+from gxsim.analysis.failures.outage.impact import Impact, worst_verdict
+from gxsim.analysis.failures.outage.quorum_domains import Voters
 from gxsim.analysis.inputs.input_summary import InputSummary
-from gxsim.analysis.outage.effects import Effect
-from gxsim.analysis.outage.impact import Impact, worst_verdict
-from gxsim.analysis.outage.quorum_domains import Voters
 from gxsim.loader.case import Case
 from gxsim.model.base.table import Table
 

@@ -1,1 +1,1 @@
-"""``gxsim run``, which adds advice to the simulation of ``analysis.scenario``. Start with ``run``."""
+"""``gxsim run``, which adds advice to the simulation of ``analysis.questions.scenario``. Start with ``run``."""

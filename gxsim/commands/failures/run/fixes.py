@@ -4,27 +4,27 @@ from collections.abc import Collection
 from dataclasses import replace
 from functools import partial
 
-from gxsim.analysis.advice.adviser import Adviser
-from gxsim.analysis.advice.failure_trials import AskedEvent, EventOutcome, FailureTrials
-from gxsim.analysis.advice.risk_fixes import RiskFixes
-from gxsim.analysis.advice.try_fix import TrialBudget, choose_budget
 from gxsim.analysis.base.fix_table import Fix
+from gxsim.analysis.base.runs.runner import SimulationStart
+from gxsim.analysis.base.runs.work_budget import count_work
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.outage.effects import Effect
-from gxsim.analysis.outage.find_impacts import is_race
-from gxsim.analysis.outage.impact import Impact, is_route
-from gxsim.analysis.outage.impact_classes import ImpactClassifier
-from gxsim.analysis.remediation.causes import Unavailability
-from gxsim.analysis.runs.runner import SimulationStart
-from gxsim.analysis.runs.work_budget import count_work
-from gxsim.analysis.scenario.result import Result
-from gxsim.analysis.scenario.simulate import simulate_case
-from gxsim.analysis.targets.assessment import Assessment
-from gxsim.analysis.targets.event_risks import EventRecords
-from gxsim.analysis.targets.judge import Judge
-from gxsim.analysis.targets.risk_records import RiskRecord
-from gxsim.analysis.targets.root_causes import JudgedFailure
-from gxsim.analysis.targets.suite import Suite
+from gxsim.analysis.failures.outage.effects import Effect
+from gxsim.analysis.failures.outage.find_impacts import is_race
+from gxsim.analysis.failures.outage.impact import Impact, is_route
+from gxsim.analysis.failures.outage.impact_classes import ImpactClassifier
+from gxsim.analysis.failures.targets.assessment import Assessment
+from gxsim.analysis.failures.targets.event_risks import EventRecords
+from gxsim.analysis.failures.targets.judge import Judge
+from gxsim.analysis.failures.targets.risk_records import RiskRecord
+from gxsim.analysis.failures.targets.root_causes import JudgedFailure
+from gxsim.analysis.failures.targets.suite import Suite
+from gxsim.analysis.fixes.advice.adviser import Adviser
+from gxsim.analysis.fixes.advice.failure_trials import AskedEvent, EventOutcome, FailureTrials
+from gxsim.analysis.fixes.advice.risk_fixes import RiskFixes
+from gxsim.analysis.fixes.advice.try_fix import TrialBudget, choose_budget
+from gxsim.analysis.fixes.remediation.causes import Unavailability
+from gxsim.analysis.questions.scenario.result import Result
+from gxsim.analysis.questions.scenario.simulate import simulate_case
 from gxsim.model.spec.fault import FaultEffect
 from gxsim.simulation.results.unrecovered import UNRECOVERED
 from gxsim.simulation.results.workloads import NODE_LOSSES

@@ -5,24 +5,24 @@ from collections.abc import Callable, Collection, Sequence
 from dataclasses import replace
 from functools import partial
 
-from gxsim.analysis.advice.advice_tables import AdviceTables, with_fixes
-from gxsim.analysis.advice.lazy_fixes import LazyFixes
 from gxsim.analysis.base.fix_table import defer_fixes, list_fixes
 from gxsim.analysis.base.result import tables_by_name
-from gxsim.analysis.edits.revisions import apply_changes
-from gxsim.analysis.gaps.assumed_cluster import with_nodes_assumed
+from gxsim.analysis.base.runs.runner import RunSpec, simulate_failures
+from gxsim.analysis.failures.outage.find_impacts import add_impacts, race_impacts
+from gxsim.analysis.failures.outage.impact import impacts_table
+from gxsim.analysis.failures.outage.impact_classes import ImpactClassifier
+from gxsim.analysis.failures.outage.overloads import with_process_gap
+from gxsim.analysis.failures.outage.races import RACES, races_in_namespace, try_orders
+from gxsim.analysis.failures.targets.root_causes import ROOT_CAUSES, root_causes_table
+from gxsim.analysis.fixes.advice.advice_tables import AdviceTables, with_fixes
+from gxsim.analysis.fixes.advice.lazy_fixes import LazyFixes
+from gxsim.analysis.fixes.edits.revisions import apply_changes
 from gxsim.analysis.inputs.case import Input, load, with_settled_hpas
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
+from gxsim.analysis.inputs.gaps.assumed_cluster import with_nodes_assumed
 from gxsim.analysis.inputs.replay_case import prepare_replay
-from gxsim.analysis.outage.find_impacts import add_impacts, race_impacts
-from gxsim.analysis.outage.impact import impacts_table
-from gxsim.analysis.outage.impact_classes import ImpactClassifier
-from gxsim.analysis.outage.overloads import with_process_gap
-from gxsim.analysis.outage.races import RACES, races_in_namespace, try_orders
-from gxsim.analysis.runs.runner import RunSpec, simulate_failures
-from gxsim.analysis.scenario.result import Result
-from gxsim.analysis.scenario.simulate import simulate
-from gxsim.analysis.targets.root_causes import ROOT_CAUSES, root_causes_table
+from gxsim.analysis.questions.scenario.result import Result
+from gxsim.analysis.questions.scenario.simulate import simulate
 from gxsim.commands.failures.run.fixes import assess_run, find_run_fixes
 from gxsim.loader.case import Case
 from gxsim.model.base.table import Table

@@ -10,31 +10,9 @@ from typing import NamedTuple
 
 from msgspec import structs
 
-from gxsim.analysis.advice.lazy_fixes import LazyFixes
 from gxsim.analysis.base.arguments import check_namespace, unknown_label_error
 from gxsim.analysis.base.owner_labels import owners_by_label
-from gxsim.analysis.edits.revisions import apply_changes
-from gxsim.analysis.gaps.assumed_cluster import with_nodes_assumed
-from gxsim.analysis.gaps.external_controllers import workloads_on_nodes
-from gxsim.analysis.inputs.case import with_settled_hpas
-from gxsim.analysis.inputs.input_summary import InputSummary, SingleRun, get_summary
-from gxsim.analysis.inputs.missing_kinds import add_missing_kind_notes
-from gxsim.analysis.outage.damage import ONE_NODE, SPOT_POOLS, ZONES, Damage, EvaluationMethod, size_label
-from gxsim.analysis.outage.dead_ends import find_dead_ends, find_unseen_backends
-from gxsim.analysis.outage.effects import Effect
-from gxsim.analysis.outage.failure_sweep import FailureSweep
-from gxsim.analysis.outage.impact import HOST, Impact, is_behind_proxy, object_ref
-from gxsim.analysis.outage.ongoing_outages import find_down_workloads, find_ongoing_outages
-from gxsim.analysis.outage.overloads import with_process_gap
-from gxsim.analysis.outage.service_impact import scored_services
-from gxsim.analysis.placement.blocker_labels import describe_blockers
-from gxsim.analysis.placement.place import no_node_error
-from gxsim.analysis.placement.restart_tables import (
-    build_not_restartable_table,
-    find_irreplaceable_workloads,
-)
-from gxsim.analysis.remediation.causes import find_fit_error
-from gxsim.analysis.runs.failures import (
+from gxsim.analysis.base.runs.failures import (
     MAX_WARM_UP_S,
     Failure,
     FailureKind,
@@ -43,17 +21,39 @@ from gxsim.analysis.runs.failures import (
     list_failure_domains,
     spot_failures,
 )
-from gxsim.analysis.runs.parallel import keep_workers
-from gxsim.analysis.runs.runner import SimulationStart, reuse_start
-from gxsim.analysis.runs.work_budget import DEFAULT_WORK, NOTICEABLE_WORK, SWEEP_WORK, WorkBudget
-from gxsim.analysis.state.unready_pods import explain_unready
-from gxsim.analysis.targets.assessment import Assessment, judge_damages, judge_disks, judge_orders, needs_run
-from gxsim.analysis.targets.judge import Judge
-from gxsim.analysis.targets.luck import find_luck
-from gxsim.analysis.targets.quorum_warnings import find_quorum_warnings, is_accepted
-from gxsim.analysis.targets.root_causes import JudgedFailure
-from gxsim.analysis.targets.stakes import rank_failures
-from gxsim.analysis.targets.suite import Suite
+from gxsim.analysis.base.runs.parallel import keep_workers
+from gxsim.analysis.base.runs.runner import SimulationStart, reuse_start
+from gxsim.analysis.base.runs.work_budget import DEFAULT_WORK, NOTICEABLE_WORK, SWEEP_WORK, WorkBudget
+from gxsim.analysis.base.state.unready_pods import explain_unready
+from gxsim.analysis.failures.outage.damage import ONE_NODE, SPOT_POOLS, ZONES, Damage, EvaluationMethod, size_label
+from gxsim.analysis.failures.outage.dead_ends import find_dead_ends, find_unseen_backends
+from gxsim.analysis.failures.outage.effects import Effect
+from gxsim.analysis.failures.outage.failure_sweep import FailureSweep
+from gxsim.analysis.failures.outage.impact import HOST, Impact, is_behind_proxy, object_ref
+from gxsim.analysis.failures.outage.ongoing_outages import find_down_workloads, find_ongoing_outages
+from gxsim.analysis.failures.outage.overloads import with_process_gap
+from gxsim.analysis.failures.outage.service_impact import scored_services
+from gxsim.analysis.failures.targets.assessment import Assessment, judge_damages, judge_disks, judge_orders, needs_run
+from gxsim.analysis.failures.targets.judge import Judge
+from gxsim.analysis.failures.targets.luck import find_luck
+from gxsim.analysis.failures.targets.quorum_warnings import find_quorum_warnings, is_accepted
+from gxsim.analysis.failures.targets.root_causes import JudgedFailure
+from gxsim.analysis.failures.targets.stakes import rank_failures
+from gxsim.analysis.failures.targets.suite import Suite
+from gxsim.analysis.fit.placement.blocker_labels import describe_blockers
+from gxsim.analysis.fit.placement.place import no_node_error
+from gxsim.analysis.fit.placement.restart_tables import (
+    build_not_restartable_table,
+    find_irreplaceable_workloads,
+)
+from gxsim.analysis.fixes.advice.lazy_fixes import LazyFixes
+from gxsim.analysis.fixes.edits.revisions import apply_changes
+from gxsim.analysis.fixes.remediation.causes import find_fit_error
+from gxsim.analysis.inputs.case import with_settled_hpas
+from gxsim.analysis.inputs.gaps.assumed_cluster import with_nodes_assumed
+from gxsim.analysis.inputs.gaps.external_controllers import workloads_on_nodes
+from gxsim.analysis.inputs.input_summary import InputSummary, SingleRun, get_summary
+from gxsim.analysis.inputs.missing_kinds import add_missing_kind_notes
 from gxsim.commands.failures.survive.damage_search import DamageSearch
 from gxsim.commands.failures.survive.drift import SourceDrift, find_source_drift
 from gxsim.commands.failures.survive.fixes import find_survival_fixes
@@ -91,7 +91,7 @@ from gxsim.simulation.reasons import Reason, ReasonCode, brief_text
 from gxsim.simulation.results.scope import is_in_scope
 from gxsim.util.kernels.intervals import at
 from gxsim.util.units import counted
-lazy from gxsim.analysis.drain.targets import judge_upgrade
+lazy from gxsim.analysis.questions.drain.targets import judge_upgrade
 
 SELF_EXPLAINING = (ReasonCode.BACKEND_SCALED_TO_ZERO, ReasonCode.TERMINATING_AT_START)  # of a Service that is down
 WARM_UP_S = MAX_WARM_UP_S  # time for starting pods to become ready before a Service counts as down

@@ -4,11 +4,11 @@ import math
 from collections.abc import Hashable, Sequence
 from typing import Annotated
 
-from gxsim.analysis.remediation.chooser import RemedyChooser, list_reason_codes
-from gxsim.analysis.remediation.remedy import Remedy
-from gxsim.analysis.targets.assessment import Assessment
-from gxsim.analysis.targets.judge import Status
-from gxsim.analysis.targets.root_causes import ROOT_CAUSES, RootCause
+from gxsim.analysis.failures.targets.assessment import Assessment
+from gxsim.analysis.failures.targets.judge import Status
+from gxsim.analysis.failures.targets.root_causes import ROOT_CAUSES, RootCause
+from gxsim.analysis.fixes.remediation.chooser import RemedyChooser, list_reason_codes
+from gxsim.analysis.fixes.remediation.remedy import Remedy
 from gxsim.model.base.table import Row, Table, TableSchema
 
 

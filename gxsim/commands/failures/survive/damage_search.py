@@ -5,19 +5,19 @@ from collections import ChainMap
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 
-from gxsim.analysis.outage.damage import Damage
-from gxsim.analysis.outage.downtime_estimates import Bound, DowntimeEstimator
-from gxsim.analysis.outage.failure_screen import FailureRisk
-from gxsim.analysis.outage.failure_sweep import MAX_EXHAUSTIVE, FailureSweep
-from gxsim.analysis.outage.service_impact import ServiceImpact
-from gxsim.analysis.outage.standard_failures import DURATION_S
-from gxsim.analysis.runs.failures import BEGIN_S, Failure
-from gxsim.analysis.runs.work_budget import DEFAULT_WORK, WorkBudget
-from gxsim.analysis.targets.assessment import judge_alike
-from gxsim.analysis.targets.importance import Importance
-from gxsim.analysis.targets.judge import Judge
-from gxsim.analysis.targets.scheduling_orders import OrderComparison, compare_orders
-from gxsim.analysis.targets.stakes import rank_failures, weigh_failure
+from gxsim.analysis.base.runs.failures import BEGIN_S, Failure
+from gxsim.analysis.base.runs.work_budget import DEFAULT_WORK, WorkBudget
+from gxsim.analysis.failures.outage.damage import Damage
+from gxsim.analysis.failures.outage.downtime_estimates import Bound, DowntimeEstimator
+from gxsim.analysis.failures.outage.failure_screen import FailureRisk
+from gxsim.analysis.failures.outage.failure_sweep import MAX_EXHAUSTIVE, FailureSweep
+from gxsim.analysis.failures.outage.service_impact import ServiceImpact
+from gxsim.analysis.failures.outage.standard_failures import DURATION_S
+from gxsim.analysis.failures.targets.assessment import judge_alike
+from gxsim.analysis.failures.targets.importance import Importance
+from gxsim.analysis.failures.targets.judge import Judge
+from gxsim.analysis.failures.targets.scheduling_orders import OrderComparison, compare_orders
+from gxsim.analysis.failures.targets.stakes import rank_failures, weigh_failure
 
 PRINTED_ROWS = 14  # what the default table shows on a screen of 24 lines
 

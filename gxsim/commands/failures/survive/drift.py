@@ -2,11 +2,11 @@
 
 from dataclasses import dataclass, replace
 
-from gxsim.analysis.advice.standing import summarise_outcomes
+from gxsim.analysis.base.runs.runner import SimulationStart
+from gxsim.analysis.fixes.advice.standing import summarise_outcomes
+from gxsim.analysis.fixes.remediation.outcomes import Outcomes
+from gxsim.analysis.fixes.remediation.plan import Standing
 from gxsim.analysis.inputs.case import with_settled_hpas, without_autoscaling
-from gxsim.analysis.remediation.outcomes import Outcomes
-from gxsim.analysis.remediation.plan import Standing
-from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case, build_case
 from gxsim.loader.reading import ParsedInput

@@ -3,28 +3,28 @@
 from collections.abc import Iterator
 from functools import partial
 
-from gxsim.analysis.advice.adviser import Adviser
-from gxsim.analysis.advice.candidate import TrialFinding
-from gxsim.analysis.advice.failure_trials import MAX_REPEATED_FAILURES, FailureTrials
-from gxsim.analysis.advice.risk_fixes import PENDING_PODS, RiskFixes, build_manual_finding
-from gxsim.analysis.advice.try_fix import TrialBudget
 from gxsim.analysis.base.fix_table import Fix, Measure, TreatedRisk
+from gxsim.analysis.base.runs.failures import fail_nodes
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.outage.damage import ONE_NODE, ZONES
-from gxsim.analysis.outage.failure_sweep import FailureSweep
-from gxsim.analysis.outage.impact import Impact
-from gxsim.analysis.remediation.causes import lacks_node
-from gxsim.analysis.remediation.chooser import propose_for_luck
-from gxsim.analysis.runs.failures import fail_nodes
-from gxsim.analysis.targets.applications import Application
-from gxsim.analysis.targets.assessment import APPLICATIONS
-from gxsim.analysis.targets.judge import Judge
-from gxsim.analysis.targets.luck import find_luck
-from gxsim.analysis.targets.risk_records import RiskRecord, list_cause_risks
+from gxsim.analysis.failures.outage.damage import ONE_NODE, ZONES
+from gxsim.analysis.failures.outage.failure_sweep import FailureSweep
+from gxsim.analysis.failures.outage.impact import Impact
+from gxsim.analysis.failures.targets.applications import Application
+from gxsim.analysis.failures.targets.assessment import APPLICATIONS
+from gxsim.analysis.failures.targets.judge import Judge
+from gxsim.analysis.failures.targets.luck import find_luck
+from gxsim.analysis.failures.targets.risk_records import RiskRecord, list_cause_risks
+from gxsim.analysis.fixes.advice.adviser import Adviser
+from gxsim.analysis.fixes.advice.candidate import TrialFinding
+from gxsim.analysis.fixes.advice.failure_trials import MAX_REPEATED_FAILURES, FailureTrials
+from gxsim.analysis.fixes.advice.risk_fixes import PENDING_PODS, RiskFixes, build_manual_finding
+from gxsim.analysis.fixes.advice.try_fix import TrialBudget
+from gxsim.analysis.fixes.remediation.causes import lacks_node
+from gxsim.analysis.fixes.remediation.chooser import propose_for_luck
 from gxsim.commands.failures.survive.result import SURVIVAL, Survival
 from gxsim.commands.failures.survive.spot import list_spot_findings
 from gxsim.util.units import approximate_duration
-lazy from gxsim.analysis.drain.targets import judge_upgrade
+lazy from gxsim.analysis.questions.drain.targets import judge_upgrade
 
 # The subjects of the fixes that belong to no root cause.
 ONLY_NODE, LUCK = "the only node", "luck"

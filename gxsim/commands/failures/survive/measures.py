@@ -6,10 +6,10 @@ from typing import Any
 
 import numpy as np
 
-from gxsim.analysis.outage.damage import FULL_PERCENT, QUORUM_KINDS
-from gxsim.analysis.outage.roles import failover_remarks
-from gxsim.analysis.outage.service_impact import ServiceImpact
-from gxsim.analysis.outage.simulated_failure import SimulatedFailure
+from gxsim.analysis.failures.outage.damage import FULL_PERCENT, QUORUM_KINDS
+from gxsim.analysis.failures.outage.roles import failover_remarks
+from gxsim.analysis.failures.outage.service_impact import ServiceImpact
+from gxsim.analysis.failures.outage.simulated_failure import SimulatedFailure
 from gxsim.model.k8s.cluster import SCALABLE_KINDS
 from gxsim.model.k8s.names import is_in_namespace
 from gxsim.simulation.dependencies.detection import list_detections

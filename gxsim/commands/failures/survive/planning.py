@@ -3,16 +3,16 @@
 from dataclasses import dataclass, field, fields, replace
 from functools import cached_property
 
-from gxsim.analysis.advice.lazy_fixes import LazyFixes
 from gxsim.analysis.base.fix_table import list_fixes
-from gxsim.analysis.outage.failure_sweep import FailureSweep
-from gxsim.analysis.runs.failures import MAX_WARM_UP_S, FailureKind
-from gxsim.analysis.runs.parallel import WorkerChoice, get_workers
-from gxsim.analysis.targets.suite import Suite
+from gxsim.analysis.base.runs.failures import MAX_WARM_UP_S, FailureKind
+from gxsim.analysis.base.runs.parallel import WorkerChoice, get_workers
+from gxsim.analysis.failures.outage.failure_sweep import FailureSweep
+from gxsim.analysis.failures.targets.suite import Suite
+from gxsim.analysis.fixes.advice.lazy_fixes import LazyFixes
 from gxsim.commands.failures.survive.measures import measure_failure
-lazy from gxsim.analysis.advice.patch_plan import FixPlan, plan_fixes
-lazy from gxsim.analysis.advice.whole_plan import PlanChecker
-lazy from gxsim.analysis.remediation.outcomes import Outcomes
+lazy from gxsim.analysis.fixes.advice.patch_plan import FixPlan, plan_fixes
+lazy from gxsim.analysis.fixes.advice.whole_plan import PlanChecker
+lazy from gxsim.analysis.fixes.remediation.outcomes import Outcomes
 
 HORIZON_S = 3600.0
 

@@ -9,12 +9,12 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Annotated
 
-from gxsim.analysis.outage.ingress_paths import BlockedIngress, IngressPaths
-from gxsim.analysis.outage.service_impact import FailureRuns, ImpactCache, ServiceImpact
-from gxsim.analysis.outage.standard_failures import COMPONENT_FAILURES, KINDS
-from gxsim.analysis.runs.failures import Failure
-from gxsim.analysis.runs.runner import SimulationStart
-from gxsim.analysis.runs.work_budget import WorkBudget, estimate_work
+from gxsim.analysis.base.runs.failures import Failure
+from gxsim.analysis.base.runs.runner import SimulationStart
+from gxsim.analysis.base.runs.work_budget import WorkBudget, estimate_work
+from gxsim.analysis.failures.outage.ingress_paths import BlockedIngress, IngressPaths
+from gxsim.analysis.failures.outage.service_impact import FailureRuns, ImpactCache, ServiceImpact
+from gxsim.analysis.failures.outage.standard_failures import COMPONENT_FAILURES, KINDS
 from gxsim.model.base.table import Row, Table, TableSchema
 
 ALL = "all"

@@ -10,22 +10,22 @@ from functools import partial
 from math import inf
 from typing import NamedTuple
 
-from gxsim.analysis.advice.adviser import Adviser
-from gxsim.analysis.advice.candidate import TrialFinding
-from gxsim.analysis.advice.failure_trials import FailureTrials
-from gxsim.analysis.advice.risk_fixes import build_other_findings
 from gxsim.analysis.base.fix_table import Measure
-from gxsim.analysis.outage.damage import SPOT_POOLS, Damage
-from gxsim.analysis.outage.failure_sweep import FailureSweep
-from gxsim.analysis.outage.impact import IMPACTS, Impact
-from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.remediation.spot_remedies import is_store, propose_for_spot_only, propose_on_demand
-from gxsim.analysis.runs.failures import fail_nodes, spot_failures
-from gxsim.analysis.targets.judge import Judge
-from gxsim.analysis.targets.risk_records import RiskRecord, build_record
-from gxsim.analysis.targets.root_causes import Harm, JudgedFailure, find_root_causes
-from gxsim.analysis.targets.stakes import weigh_cause
-from gxsim.analysis.targets.tiers import MAX_BLOCKS
+from gxsim.analysis.base.runs.failures import fail_nodes, spot_failures
+from gxsim.analysis.failures.outage.damage import SPOT_POOLS, Damage
+from gxsim.analysis.failures.outage.failure_sweep import FailureSweep
+from gxsim.analysis.failures.outage.impact import IMPACTS, Impact
+from gxsim.analysis.failures.targets.judge import Judge
+from gxsim.analysis.failures.targets.risk_records import RiskRecord, build_record
+from gxsim.analysis.failures.targets.root_causes import Harm, JudgedFailure, find_root_causes
+from gxsim.analysis.failures.targets.stakes import weigh_cause
+from gxsim.analysis.failures.targets.tiers import MAX_BLOCKS
+from gxsim.analysis.fixes.advice.adviser import Adviser
+from gxsim.analysis.fixes.advice.candidate import TrialFinding
+from gxsim.analysis.fixes.advice.failure_trials import FailureTrials
+from gxsim.analysis.fixes.advice.risk_fixes import build_other_findings
+from gxsim.analysis.fixes.remediation.proposal import Proposal
+from gxsim.analysis.fixes.remediation.spot_remedies import is_store, propose_for_spot_only, propose_on_demand
 from gxsim.commands.failures.survive.result import Survival
 from gxsim.kube.state import ClusterState, pod_workload_key
 from gxsim.model.k8s.cluster import Workload

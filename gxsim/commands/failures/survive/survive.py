@@ -5,11 +5,11 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 
 from gxsim.analysis.base.arguments import parse_seconds
+from gxsim.analysis.base.runs.parallel import use_workers
+from gxsim.analysis.base.runs.work_budget import WorkBudget
+from gxsim.analysis.failures.targets.suite import SuiteInput, resolve_suite
 from gxsim.analysis.inputs.case import Input, resolve_case
 from gxsim.analysis.inputs.load_options import LoadOptions
-from gxsim.analysis.runs.parallel import use_workers
-from gxsim.analysis.runs.work_budget import WorkBudget
-from gxsim.analysis.targets.suite import SuiteInput, resolve_suite
 from gxsim.commands.failures.survive.assess import HORIZON_S, AssessOptions, assess, create_sweep
 from gxsim.commands.failures.survive.result import Survival
 from gxsim.commands.failures.survive.score_fixes import ScoreTables

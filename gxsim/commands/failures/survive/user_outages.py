@@ -2,9 +2,9 @@
 
 from typing import NamedTuple
 
-from gxsim.analysis.outage.user_harms import HarmKind, UserHarm, find_user_harms
-from gxsim.analysis.targets.assessment import Assessment
-from gxsim.analysis.targets.root_causes import JudgedFailure
+from gxsim.analysis.failures.outage.user_harms import HarmKind, UserHarm, find_user_harms
+from gxsim.analysis.failures.targets.assessment import Assessment
+from gxsim.analysis.failures.targets.root_causes import JudgedFailure
 
 
 class UserOutage(NamedTuple):

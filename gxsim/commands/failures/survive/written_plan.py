@@ -4,29 +4,29 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 
-from gxsim.analysis.advice.standing import summarise_standing
-from gxsim.analysis.advice.whole_plan import Standings, WholePlan
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.edits.at_source import SourceChange, WorkloadEdit, is_deployed, write_at_source
-from gxsim.analysis.edits.revisions import apply_changes
-from gxsim.analysis.remediation.changes import format_changes
-from gxsim.analysis.remediation.fixes import Shorthand, list_fix_changes
-from gxsim.analysis.remediation.outcomes import count_affordable_nodes
-from gxsim.analysis.remediation.plan import Decision, MeasuredTrial, PatchPlan, WorkloadFixes
-from gxsim.analysis.remediation.remedy import Remedy
-from gxsim.analysis.targets import quorum_warnings
-from gxsim.analysis.targets.assessment import Assessment
-from gxsim.analysis.targets.judge import Judgement, Status, can_be_accepted
-from gxsim.analysis.targets.proposals import (
+from gxsim.analysis.failures.targets import quorum_warnings
+from gxsim.analysis.failures.targets.assessment import Assessment
+from gxsim.analysis.failures.targets.judge import Judgement, Status, can_be_accepted
+from gxsim.analysis.failures.targets.proposals import (
     OpenFinding,
     choose_last_day,
     explain_cause,
     list_acceptable_gaps,
     propose_exceptions,
 )
-from gxsim.analysis.targets.root_causes import JudgedFailure
-from gxsim.analysis.targets.suite import Suite
-from gxsim.analysis.targets.unseen import NO_ENDPOINT
+from gxsim.analysis.failures.targets.root_causes import JudgedFailure
+from gxsim.analysis.failures.targets.suite import Suite
+from gxsim.analysis.failures.targets.unseen import NO_ENDPOINT
+from gxsim.analysis.fixes.advice.standing import summarise_standing
+from gxsim.analysis.fixes.advice.whole_plan import Standings, WholePlan
+from gxsim.analysis.fixes.edits.at_source import SourceChange, WorkloadEdit, is_deployed, write_at_source
+from gxsim.analysis.fixes.edits.revisions import apply_changes
+from gxsim.analysis.fixes.remediation.changes import format_changes
+from gxsim.analysis.fixes.remediation.fixes import Shorthand, list_fix_changes
+from gxsim.analysis.fixes.remediation.outcomes import count_affordable_nodes
+from gxsim.analysis.fixes.remediation.plan import Decision, MeasuredTrial, PatchPlan, WorkloadFixes
+from gxsim.analysis.fixes.remediation.remedy import Remedy
 from gxsim.commands.failures.survive.assess import AssessOptions, assess, create_sweep, with_assessment
 from gxsim.commands.failures.survive.result import Survival
 from gxsim.loader.case import Case

@@ -13,8 +13,8 @@ from typing import Any
 from msgspec import convert
 from msgspec.json import decode, encode
 
-from gxsim.analysis.rbac.privileges import SYSTEM_ADMIN_PREFIXES, SYSTEM_NAME_PREFIXES
-from gxsim.analysis.rbac.resources import URL_VERBS, VERBS, list_resources, list_subresources
+from gxsim.analysis.inputs.rbac.privileges import SYSTEM_ADMIN_PREFIXES, SYSTEM_NAME_PREFIXES
+from gxsim.analysis.inputs.rbac.resources import URL_VERBS, VERBS, list_resources, list_subresources
 from gxsim.commands.inputs.snapshot.custom_resources import (
     GATEWAY_FIELDS,
     REPORT_FIELDS,

@@ -7,8 +7,8 @@ of operator profiles are in ``custom_resources``.
 import re
 
 from gxsim.analysis.base.application_names import INSTANCE, PART_OF, RELEASE
-from gxsim.analysis.rbac.pod_groups import SAVED_SHIPPED
-from gxsim.analysis.targets.environments import SAVED_SIGN, EnvironmentSign
+from gxsim.analysis.failures.targets.environments import SAVED_SIGN, EnvironmentSign
+from gxsim.analysis.inputs.rbac.pod_groups import SAVED_SHIPPED
 from gxsim.kube.apiserver.kinds import KINDS
 from gxsim.kube.apiserver.pod_security import LATEST, LEVELS, MODES, NEWEST_MINOR, PREFIX
 from gxsim.kube.apiserver.pod_security_checks import DEFAULT_CAPABILITIES

@@ -15,7 +15,7 @@ from itertools import count, product
 from string import ascii_lowercase, digits
 from typing import Any
 
-from gxsim.analysis.targets.applications import CONTROL_PLANE_PODS
+from gxsim.analysis.failures.targets.applications import CONTROL_PLANE_PODS
 from gxsim.commands.inputs.snapshot.public_words import IN_NAMES, NAMES
 from gxsim.errors import ScenarioError
 from gxsim.kube.apiserver.syntax import is_ip_address

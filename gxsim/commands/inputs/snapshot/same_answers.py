@@ -14,11 +14,11 @@ from typing import Any
 from msgspec.json import decode, encode
 
 from gxsim.analysis.base.application_names import ApplicationNames
-from gxsim.analysis.gaps.gap_notes import find_gap_notes
+from gxsim.analysis.base.runs.runner import SimulationStart
+from gxsim.analysis.failures.targets.environments import SAVED_SIGN, EnvironmentSign, find_non_production_sign
 from gxsim.analysis.inputs.case import resolve_case
-from gxsim.analysis.rbac.pod_groups import SAVED_SHIPPED, group_pods
-from gxsim.analysis.runs.runner import SimulationStart
-from gxsim.analysis.targets.environments import SAVED_SIGN, EnvironmentSign, find_non_production_sign
+from gxsim.analysis.inputs.gaps.gap_notes import find_gap_notes
+from gxsim.analysis.inputs.rbac.pod_groups import SAVED_SHIPPED, group_pods
 from gxsim.commands.inputs.snapshot.anonymise import anonymise_snapshot, find_invalid_objects, is_among
 from gxsim.commands.inputs.snapshot.redact import redact
 from gxsim.commands.inputs.snapshot.saved_dependencies import annotate_dependencies, with_metadata

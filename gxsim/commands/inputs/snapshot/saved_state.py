@@ -3,11 +3,11 @@
 from dataclasses import replace
 from pathlib import Path
 
-from gxsim.analysis.after.export import export_state
-from gxsim.analysis.after.objects import SnapshotClock
-from gxsim.analysis.after.usage import with_usage
-from gxsim.analysis.placement.place import Placed
-from gxsim.analysis.runs.runner import SimulationStart
+from gxsim.analysis.base.runs.runner import SimulationStart
+from gxsim.analysis.failures.after.export import export_state
+from gxsim.analysis.failures.after.objects import SnapshotClock
+from gxsim.analysis.failures.after.usage import with_usage
+from gxsim.analysis.fit.placement.place import Placed
 from gxsim.commands.inputs.snapshot.exported_files import read_exported_objects, with_unsaved_gaps
 from gxsim.commands.inputs.snapshot.same_answers import build_snapshot
 from gxsim.commands.inputs.snapshot.snapshot_file import encode_snapshot

@@ -9,11 +9,11 @@ from typing import Any, Unpack, cast
 from gxsim.analysis.base.fix_table import tabulate_fixes
 from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
-from gxsim.analysis.edits.edits import Changes, list_changes
+from gxsim.analysis.fixes.edits.edits import Changes, list_changes
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.inputs.input_summary import InputSummary
 from gxsim.analysis.inputs.load_options import LoadOptions
-from gxsim.analysis.scenario.result import Result
+from gxsim.analysis.questions.scenario.result import Result
 from gxsim.commands.changes.review.suite.detection import has_kind
 from gxsim.commands.studies.audit.assertions import parse_assertions
 from gxsim.commands.studies.audit.claims_file import (

@@ -8,11 +8,11 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
-from gxsim.analysis.edits.edits import Change
-from gxsim.analysis.edits.revisions import apply_changes
+from gxsim.analysis.fit.placement.place import Placed, place_case
+from gxsim.analysis.fixes.edits.edits import Change
+from gxsim.analysis.fixes.edits.revisions import apply_changes
 from gxsim.analysis.inputs.case import resolve_case
 from gxsim.analysis.inputs.load_options import LoadOptions
-from gxsim.analysis.placement.place import Placed, place_case
 from gxsim.loader.case import Case
 from gxsim.loader.files.reader import read_one
 from gxsim.loader.scenario.bases import has_manifests, load_layers

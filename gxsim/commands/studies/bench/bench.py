@@ -15,10 +15,10 @@ from msgspec import structs
 from gxsim.analysis.base.fix_table import Fix, Label, tabulate_fixes
 from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.edits.edits import Change, Changes, list_changes
+from gxsim.analysis.failures.targets.exceptions import EXCEPTIONS, ExceptionTracker
+from gxsim.analysis.failures.targets.suite import merge_suites, resolve_suite
+from gxsim.analysis.fixes.edits.edits import Change, Changes, list_changes
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
-from gxsim.analysis.targets.exceptions import EXCEPTIONS, ExceptionTracker
-from gxsim.analysis.targets.suite import merge_suites, resolve_suite
 from gxsim.commands.changes.review.findings import EXPECTATION
 from gxsim.commands.changes.review.suite.downtimes import Observation
 from gxsim.commands.changes.review.suite.expectations import rank_observations

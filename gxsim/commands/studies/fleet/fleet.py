@@ -6,12 +6,12 @@ from datetime import UTC, datetime
 from typing import Annotated, Any, NamedTuple
 
 from gxsim.analysis.base.result import CommandResult
+from gxsim.analysis.base.runs.runner import SimulationStart
+from gxsim.analysis.base.runs.work_budget import SWEEP_WORK, WorkBudget, estimate_work
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.drain.drain_run import find_blocked_drains
-from gxsim.analysis.outage.damage import ONE_NODE, REGIONS, ZONES
-from gxsim.analysis.runs.runner import SimulationStart
-from gxsim.analysis.runs.work_budget import SWEEP_WORK, WorkBudget, estimate_work
-from gxsim.analysis.targets.stakes import weigh_failure
+from gxsim.analysis.failures.outage.damage import ONE_NODE, REGIONS, ZONES
+from gxsim.analysis.failures.targets.stakes import weigh_failure
+from gxsim.analysis.questions.drain.drain_run import find_blocked_drains
 from gxsim.commands.capacity.headroom.headroom import headroom
 from gxsim.commands.failures.survive.result import Survival
 from gxsim.commands.failures.survive.score import Score

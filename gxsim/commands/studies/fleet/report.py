@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.outage.damage import ONE_NODE, REGIONS, ZONES, EvaluationMethod
+from gxsim.analysis.failures.outage.damage import ONE_NODE, REGIONS, ZONES, EvaluationMethod
 from gxsim.commands.failures.survive.report.score import score_notes
 from gxsim.commands.failures.survive.report.screen import ABOUT_SURVIVAL, survive_headline
 from gxsim.commands.failures.survive.report.table import area_noun, describe_impact

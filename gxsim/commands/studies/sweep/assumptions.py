@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.scenario.simulate import LazyRun
+from gxsim.analysis.questions.scenario.simulate import LazyRun
 from gxsim.kube.kubelet.pod_timing import ObservedStartups, PodLifecycles, RunTimes
 from gxsim.kube.state import NO_OWNER, Owner, pod_top_owners
 from gxsim.loader.case import Case

@@ -11,7 +11,7 @@ from functools import partial
 from itertools import combinations
 from typing import Any, NamedTuple
 
-from gxsim.analysis.edits.lookup import find_document
+from gxsim.analysis.fixes.edits.lookup import find_document
 from gxsim.commands.studies.sweep.settings import CONFIG_TARGETS, NODE_SHAPE, FieldRef
 from gxsim.commands.studies.sweep.tables import NUMBER, RESERVED_COLUMNS
 from gxsim.errors import Argument, ScenarioError

@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.scenario.simulate import LazyRun
+from gxsim.analysis.questions.scenario.simulate import LazyRun
 from gxsim.commands.studies.sweep.intervals import MIN_RUNS
 from gxsim.kube.state import ORIGIN_SCHEDULER, ClusterState, pod_workload_key, pod_workload_kind
 from gxsim.model.spec.fault import Fault, has_random_faults

@@ -9,10 +9,15 @@ from typing import NamedTuple
 
 from msgspec import structs
 
+from gxsim.analysis.base.runs.runner import SimulationStart
 from gxsim.analysis.inputs.input_summary import InputSummary, summarise_input
-from gxsim.analysis.runs.runner import SimulationStart
-from gxsim.analysis.scenario.expectations import ONGOING_AT_END, at_risk_remark, evaluate_expectations, observe
-from gxsim.analysis.scenario.simulate import LazyRun
+from gxsim.analysis.questions.scenario.expectations import (
+    ONGOING_AT_END,
+    at_risk_remark,
+    evaluate_expectations,
+    observe,
+)
+from gxsim.analysis.questions.scenario.simulate import LazyRun
 from gxsim.commands.failures.availability.availability import Availability, availability
 from gxsim.commands.failures.availability.fault_tree.histories import YEAR_S
 from gxsim.commands.failures.availability.subjects import PRODUCT, AvailabilitySubject

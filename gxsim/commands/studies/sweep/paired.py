@@ -8,15 +8,15 @@ from statistics import variance
 from typing import NamedTuple, Unpack
 
 from gxsim.analysis.base.result import CommandResult
+from gxsim.analysis.base.runs.seeds import check_runs, start_extra_runs
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
-from gxsim.analysis.edits.edits import Changes
-from gxsim.analysis.edits.revisions import apply_changes
+from gxsim.analysis.fixes.edits.edits import Changes
+from gxsim.analysis.fixes.edits.revisions import apply_changes
 from gxsim.analysis.inputs.case import Input, Scheduler, resolve_case
 from gxsim.analysis.inputs.input_summary import InputSummary
 from gxsim.analysis.inputs.load_options import LoadOptions
-from gxsim.analysis.runs.seeds import check_runs, start_extra_runs
-from gxsim.analysis.scenario.expectations import ONGOING_AT_END, observe
-from gxsim.analysis.scenario.simulate import LazyRun
+from gxsim.analysis.questions.scenario.expectations import ONGOING_AT_END, observe
+from gxsim.analysis.questions.scenario.simulate import LazyRun
 from gxsim.commands.studies.sweep.exposure import (
     FaultExposure,
     WorkloadsByNode,

@@ -7,9 +7,9 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
+from gxsim.analysis.base.runs.seeds import check_runs
 from gxsim.analysis.inputs.input_summary import InputSummary
-from gxsim.analysis.runs.seeds import check_runs
-from gxsim.analysis.scenario.simulate import LazyRun
+from gxsim.analysis.questions.scenario.simulate import LazyRun
 from gxsim.commands.failures.availability.availability import Availability, availability
 from gxsim.commands.studies.sweep.assumptions import build_assumption_study
 from gxsim.commands.studies.sweep.axes import ResolvedAxis, format_axis_value, resolve_axes

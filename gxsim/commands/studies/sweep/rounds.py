@@ -11,8 +11,8 @@ from collections.abc import Sequence
 from contextlib import closing, suppress
 from pathlib import Path
 
-from gxsim.analysis.runs.parallel import map_as_finished
-from gxsim.analysis.runs.remote_tasks import code_digest
+from gxsim.analysis.base.runs.parallel import map_as_finished
+from gxsim.analysis.base.runs.remote_tasks import code_digest
 from gxsim.commands.studies.sweep.exposure import FaultExposure, describe_rare_fault
 from gxsim.commands.studies.sweep.intervals import estimate_mean
 from gxsim.commands.studies.sweep.metrics import availability_notes

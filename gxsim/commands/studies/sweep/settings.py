@@ -6,7 +6,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-from gxsim.analysis.edits.lookup import find_document
+from gxsim.analysis.fixes.edits.lookup import find_document
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.apiserver.merge import LAST_APPLIED
 from gxsim.loader.apply.admission import check_change

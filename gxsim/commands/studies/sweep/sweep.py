@@ -6,8 +6,8 @@ from dataclasses import replace
 from pathlib import Path
 
 from gxsim.analysis.base.fix_table import Fix, Label, tabulate_fixes
+from gxsim.analysis.base.runs.parallel import use_workers
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
-from gxsim.analysis.runs.parallel import use_workers
 from gxsim.commands.studies.sweep.plan import StudyPlan, build_plan
 from gxsim.commands.studies.sweep.results import Sweep, build_result
 from gxsim.commands.studies.sweep.rounds import RunScheduler, TaskFactory

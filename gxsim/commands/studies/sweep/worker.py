@@ -10,9 +10,9 @@ from collections.abc import Hashable, Iterator, Mapping, Sequence
 from dataclasses import astuple, dataclass, field, replace
 from typing import Any, NamedTuple
 
+from gxsim.analysis.base.runs.runner import SimulationStart
 from gxsim.analysis.inputs.case import complete_case
 from gxsim.analysis.inputs.input_summary import InputSummary
-from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.commands.studies.sweep.exposure import (
     FaultExposure,
     WorkloadsByNode,

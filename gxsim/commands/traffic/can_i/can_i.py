@@ -16,8 +16,8 @@ from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.inputs.case import Input, resolve_case
 from gxsim.analysis.inputs.load_options import LoadOptions
-from gxsim.analysis.rbac.accounts import known_accounts, workloads_by_account
-from gxsim.analysis.rbac.authorizer import (
+from gxsim.analysis.inputs.rbac.accounts import known_accounts, workloads_by_account
+from gxsim.analysis.inputs.rbac.authorizer import (
     NAME,
     Grant,
     Permissions,
@@ -25,7 +25,7 @@ from gxsim.analysis.rbac.authorizer import (
     nearest_grants,
     service_account_for,
 )
-from gxsim.analysis.rbac.resources import URL_VERBS, VERBS, ApiResource, list_resources, list_subresources
+from gxsim.analysis.inputs.rbac.resources import URL_VERBS, VERBS, ApiResource, list_resources, list_subresources
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.files.fields import as_list, nearest_name, suggest_name

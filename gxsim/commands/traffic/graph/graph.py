@@ -7,11 +7,11 @@ from typing import Annotated
 from gxsim.analysis.base.fix_table import Fix, Label, tabulate_fixes
 from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.base.verdict import Verdict
+from gxsim.analysis.fit.placement.place import place_case
 from gxsim.analysis.inputs.case import Input, Scheduler, resolve_case
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.inputs.input_summary import InputSummary
 from gxsim.analysis.inputs.load_options import LoadOptions
-from gxsim.analysis.placement.place import place_case
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.files.fields import suggest_name
 from gxsim.model.base.notes import Action

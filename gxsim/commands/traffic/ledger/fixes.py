@@ -3,11 +3,11 @@
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 
-from gxsim.analysis.advice.adviser import propose_for_impact
 from gxsim.analysis.base.fix_table import Fix, Label
-from gxsim.analysis.outage.effects import Effect, WriteLoad
-from gxsim.analysis.outage.impact import Impact
-from gxsim.analysis.scenario.result import Result
+from gxsim.analysis.failures.outage.effects import Effect, WriteLoad
+from gxsim.analysis.failures.outage.impact import Impact
+from gxsim.analysis.fixes.advice.adviser import propose_for_impact
+from gxsim.analysis.questions.scenario.result import Result
 from gxsim.fabric.caliper_fit import CaliperFit
 from gxsim.fabric.capacity_tables import LEDGER_LIMIT
 from gxsim.model.spec.ledger import Ledger

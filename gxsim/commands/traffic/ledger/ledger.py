@@ -7,20 +7,20 @@ from pathlib import Path
 
 from gxsim.analysis.base.fix_table import tabulate_fixes
 from gxsim.analysis.base.result import CommandResult, tables_by_name
+from gxsim.analysis.base.runs.runner import RunSpec, simulate_failures
+from gxsim.analysis.base.runs.seeds import simulate_with_ranges
+from gxsim.analysis.base.runs.tables import RunTables
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
+from gxsim.analysis.failures.outage.effects import Effect
+from gxsim.analysis.failures.outage.impact import Impact, sort_impacts, worst_verdict
 from gxsim.analysis.inputs.case import Input, load
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.inputs.input_summary import InputSummary
-from gxsim.analysis.outage.effects import Effect
-from gxsim.analysis.outage.impact import Impact, sort_impacts, worst_verdict
-from gxsim.analysis.runs.runner import RunSpec, simulate_failures
-from gxsim.analysis.runs.seeds import simulate_with_ranges
-from gxsim.analysis.runs.tables import RunTables
-from gxsim.analysis.scenario.channel_impacts import find_capacity_impacts, find_load_test_impacts
-from gxsim.analysis.scenario.channels import build_channels
-from gxsim.analysis.scenario.data_plane import simulate_consensus
-from gxsim.analysis.scenario.result import Result
-from gxsim.analysis.scenario.simulate import simulate
+from gxsim.analysis.questions.scenario.channel_impacts import find_capacity_impacts, find_load_test_impacts
+from gxsim.analysis.questions.scenario.channels import build_channels
+from gxsim.analysis.questions.scenario.data_plane import simulate_consensus
+from gxsim.analysis.questions.scenario.result import Result
+from gxsim.analysis.questions.scenario.simulate import simulate
 from gxsim.commands.traffic.ledger.fixes import find_fixes
 from gxsim.errors import Argument, ScenarioError
 from gxsim.fabric.caliper import CaliperReport, read_report

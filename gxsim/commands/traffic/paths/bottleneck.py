@@ -1,7 +1,7 @@
 """Say how sure the capacity of a run is: its range, and the steps whose number of processes could decide it."""
 
-from gxsim.analysis.scenario.traffic_problems import POOL_SEPARATOR
-from gxsim.analysis.utilisation.extrapolation import CapacityRange, find_capacity_range
+from gxsim.analysis.fit.utilisation.extrapolation import CapacityRange, find_capacity_range
+from gxsim.analysis.questions.scenario.traffic_problems import POOL_SEPARATOR
 from gxsim.loader.case import Case
 from gxsim.traffic.capacity import CPU
 from gxsim.traffic.results.saturation import SaturationRow

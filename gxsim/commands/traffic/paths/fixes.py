@@ -4,8 +4,8 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 
 from gxsim.analysis.base.fix_table import Fix, Label
-from gxsim.analysis.remediation.request_remedies import REMEDIES, SEE_ADVICE
-from gxsim.analysis.scenario.traffic_problems import Problem
+from gxsim.analysis.fixes.remediation.request_remedies import REMEDIES, SEE_ADVICE
+from gxsim.analysis.questions.scenario.traffic_problems import Problem
 from gxsim.commands.traffic.paths.failure_groups import FailureGroup, group_failures
 from gxsim.commands.traffic.paths.local_routing import LOCAL_SERVICES, LocalServiceRow
 from gxsim.commands.traffic.paths.simulate import PathsAnswer

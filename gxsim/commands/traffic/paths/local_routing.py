@@ -11,7 +11,7 @@ from typing import Annotated, NamedTuple
 import numpy as np
 
 from gxsim.analysis.base.result import tables_by_name
-from gxsim.analysis.scenario.traffic_problems import all_users
+from gxsim.analysis.questions.scenario.traffic_problems import all_users
 from gxsim.commands.traffic.paths.simulate import LocalOverload, PathsAnswer, simulate_paths
 from gxsim.loader.case import Case
 from gxsim.model.base.table import Row, Table, TableSchema

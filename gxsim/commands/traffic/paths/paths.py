@@ -5,23 +5,23 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 
 from gxsim.analysis.base.fix_table import Fix, defer_fixes, list_finding_fixes
-from gxsim.analysis.edits.revisions import apply_changes
-from gxsim.analysis.gaps.gaps import workload_refs
-from gxsim.analysis.gaps.unknown_processes import notes_on_processes
+from gxsim.analysis.failures.targets.exceptions import ExceptionTracker
+from gxsim.analysis.failures.targets.suite import Suite, SuiteInput, resolve_suite, with_suite
+from gxsim.analysis.fixes.edits.revisions import apply_changes
 from gxsim.analysis.inputs.case import Input, load, with_settled_hpas
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
-from gxsim.analysis.latency.objectives import OBJECTIVES, ObjectiveMeter, build_objective_table, judge_run
-from gxsim.analysis.latency.request_load import prepare_requests
-from gxsim.analysis.latency.trace_comparison import (
+from gxsim.analysis.inputs.gaps.gaps import workload_refs
+from gxsim.analysis.inputs.gaps.unknown_processes import notes_on_processes
+from gxsim.analysis.questions.latency.objectives import OBJECTIVES, ObjectiveMeter, build_objective_table, judge_run
+from gxsim.analysis.questions.latency.request_load import prepare_requests
+from gxsim.analysis.questions.latency.trace_comparison import (
     compare_with_traces,
     find_unmeasured_dependencies,
     find_unproven_steps,
     is_as_traced,
 )
-from gxsim.analysis.scenario.request_model import BASELINE_HORIZON_S
-from gxsim.analysis.scenario.request_rates import Rate, parse_rates
-from gxsim.analysis.targets.exceptions import ExceptionTracker
-from gxsim.analysis.targets.suite import Suite, SuiteInput, resolve_suite, with_suite
+from gxsim.analysis.questions.scenario.request_model import BASELINE_HORIZON_S
+from gxsim.analysis.questions.scenario.request_rates import Rate, parse_rates
 from gxsim.commands.failures.run.run import scenario_advice, with_run_fixes
 from gxsim.commands.traffic.paths.fixes import find_fixes
 from gxsim.commands.traffic.paths.local_routing import LocalRoutingTrial, find_local_candidates, try_local_routing

@@ -15,20 +15,20 @@ import numpy as np
 
 from gxsim.analysis.base.assumed_load import Assumption
 from gxsim.analysis.base.result import CommandResult, tables_by_name
+from gxsim.analysis.base.runs.seeds import simulate_with_ranges
+from gxsim.analysis.base.state.service_status import ServiceStatus, find_planned_paths
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
-from gxsim.analysis.latency.steady_state import MAX_REQUESTS, P99_REQUESTS
-from gxsim.analysis.latency.trace_comparison import (
+from gxsim.analysis.fit.utilisation.extrapolation import CapacityRange
+from gxsim.analysis.fixes.remediation.request_remedies import remedy_table
+from gxsim.analysis.questions.latency.steady_state import MAX_REQUESTS, P99_REQUESTS
+from gxsim.analysis.questions.latency.trace_comparison import (
     TraceComparison,
     find_unchecked_cpu_limits,
     find_unmeasured_stops,
     has_unmatched_names,
 )
-from gxsim.analysis.remediation.request_remedies import remedy_table
-from gxsim.analysis.runs.seeds import simulate_with_ranges
-from gxsim.analysis.scenario.simulate import simulate
-from gxsim.analysis.scenario.traffic_problems import Problem, ProblemKind, all_users, find_problems
-from gxsim.analysis.state.service_status import ServiceStatus, find_planned_paths
-from gxsim.analysis.utilisation.extrapolation import CapacityRange
+from gxsim.analysis.questions.scenario.simulate import simulate
+from gxsim.analysis.questions.scenario.traffic_problems import Problem, ProblemKind, all_users, find_problems
 from gxsim.commands.traffic.paths.bottleneck import find_rate_range, may_have_more_processes
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.state import pod_workload_key
@@ -67,8 +67,8 @@ from gxsim.util.rng import Streams
 
 if TYPE_CHECKING:
     from gxsim.analysis.inputs.input_summary import InputSummary
-    from gxsim.analysis.latency.objectives import ObjectiveResult
-    from gxsim.analysis.scenario.result import Result
+    from gxsim.analysis.questions.latency.objectives import ObjectiveResult
+    from gxsim.analysis.questions.scenario.result import Result
     from gxsim.kube.state.timeline import Timeline
     from gxsim.loader.case import Case
     from gxsim.model.spec.model import Model

@@ -5,8 +5,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from gxsim.analysis.base.fix_table import Fix, Label
-from gxsim.analysis.connectivity.connection import ConnectionResult
-from gxsim.analysis.connectivity.expected_connections import FAILS, ExpectedConnectionRow
+from gxsim.analysis.inputs.connectivity.connection import ConnectionResult
+from gxsim.analysis.inputs.connectivity.expected_connections import FAILS, ExpectedConnectionRow
 from gxsim.model.base.table import Table
 from gxsim.util.sentences import Command, Option, Sentence, gxsim_command
 from gxsim.util.units import listed, plural

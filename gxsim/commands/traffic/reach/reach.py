@@ -14,7 +14,9 @@ from numpy.typing import NDArray
 from gxsim.analysis.base.fix_table import tabulate_fixes
 from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
-from gxsim.analysis.connectivity.connection import (
+from gxsim.analysis.fit.placement.place import place_case
+from gxsim.analysis.inputs.case import Input, Scheduler, resolve_case
+from gxsim.analysis.inputs.connectivity.connection import (
     ALLOWED,
     DENIED,
     PARTLY,
@@ -28,25 +30,23 @@ from gxsim.analysis.connectivity.connection import (
     to_service_ports,
     unknown_connection,
 )
-from gxsim.analysis.connectivity.expected_connections import (
+from gxsim.analysis.inputs.connectivity.expected_connections import (
     FAILS,
     HOLDS,
     ExpectedConnectionRow,
     check_expected_connections,
 )
-from gxsim.analysis.connectivity.open_ports import (
+from gxsim.analysis.inputs.connectivity.open_ports import (
     CLOSED,
     DNS_PORT,
     ConnectionEvaluator,
     PortMatrix,
     is_proxied,
 )
-from gxsim.analysis.connectivity.peers import OUTSIDE, ConnectionPeer, ConnectionPeers
-from gxsim.analysis.inputs.case import Input, Scheduler, resolve_case
+from gxsim.analysis.inputs.connectivity.peers import OUTSIDE, ConnectionPeer, ConnectionPeers
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.inputs.input_summary import PENDING_PODS, REJECTED_PODS, InputSummary
 from gxsim.analysis.inputs.load_options import LoadOptions
-from gxsim.analysis.placement.place import place_case
 from gxsim.commands.traffic.reach.fixes import find_fixes
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.netpol.connections import OpenPorts, PortSet

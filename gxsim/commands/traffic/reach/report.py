@@ -8,10 +8,10 @@ from typing import Any
 import numpy as np
 
 from gxsim.analysis.base.fix_table import list_fixes, select_fixes
-from gxsim.analysis.connectivity.connection import ALLOWED, NOT_IN_SNAPSHOT, ConnectionResult, Ruling
-from gxsim.analysis.connectivity.expected_connections import FAILS, HOLDS, ExpectedConnectionRow
-from gxsim.analysis.connectivity.open_ports import is_proxied, uniform_blocks
-from gxsim.analysis.connectivity.peers import ConnectionPeer, PeerAbbreviator
+from gxsim.analysis.inputs.connectivity.connection import ALLOWED, NOT_IN_SNAPSHOT, ConnectionResult, Ruling
+from gxsim.analysis.inputs.connectivity.expected_connections import FAILS, HOLDS, ExpectedConnectionRow
+from gxsim.analysis.inputs.connectivity.open_ports import is_proxied, uniform_blocks
+from gxsim.analysis.inputs.connectivity.peers import ConnectionPeer, PeerAbbreviator
 from gxsim.commands.traffic.reach.fixes import (
     CONNECTION,
     DNS_LOOKUPS,

@@ -5,10 +5,10 @@ from dataclasses import replace
 import pytest
 
 import gxsim
+from gxsim.analysis.base.runs.failures import fail_nodes
+from gxsim.analysis.base.runs.work_budget import WorkBudget
 from gxsim.analysis.capacity.load import load_headroom
 from gxsim.analysis.capacity.load.load_result import N_MINUS_1, NOW
-from gxsim.analysis.runs.failures import fail_nodes
-from gxsim.analysis.runs.work_budget import WorkBudget
 from gxsim.model.base.notes import GapReason
 from tests.support import builders as b
 

@@ -3,12 +3,12 @@
 import pytest
 
 import gxsim
+from gxsim.analysis.base.runs.runner import SimulationStart
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.capacity.load.load_placement import LoadPlacer
 from gxsim.analysis.capacity.load.load_result import N_MINUS_1
-from gxsim.analysis.edits.load import LoadScope
-from gxsim.analysis.outage.failure_sweep import FailureSweep
-from gxsim.analysis.runs.runner import SimulationStart
+from gxsim.analysis.failures.outage.failure_sweep import FailureSweep
+from gxsim.analysis.fixes.edits.load import LoadScope
 from gxsim.simulation.results.overloads import Resource
 from tests.support.answers import assert_fits_screen, screen
 from tests.support.builders import document

@@ -7,16 +7,16 @@ from dataclasses import replace
 import pytest
 
 import gxsim
+from gxsim.analysis.base.runs.failures import node_failures, zone_failures
+from gxsim.analysis.base.runs.runner import SimulationStart
+from gxsim.analysis.base.runs.work_budget import WorkBudget
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.capacity.load.load_headroom import confirm_load_limits
 from gxsim.analysis.capacity.load.load_result import FACTORS, N_MINUS_1, NOW, ZONE_DOWN
-from gxsim.analysis.edits.revisions import apply_changes
-from gxsim.analysis.outage.failure_sweep import FailureSweep
-from gxsim.analysis.runs.failures import node_failures, zone_failures
-from gxsim.analysis.runs.runner import SimulationStart
-from gxsim.analysis.runs.work_budget import WorkBudget
-from gxsim.analysis.utilisation.meter import LoadMeter
-from gxsim.analysis.utilisation.over_time import find_overloads
+from gxsim.analysis.failures.outage.failure_sweep import FailureSweep
+from gxsim.analysis.fit.utilisation.meter import LoadMeter
+from gxsim.analysis.fit.utilisation.over_time import find_overloads
+from gxsim.analysis.fixes.edits.revisions import apply_changes
 from gxsim.model.base.notes import GapReason
 from gxsim.simulation.results.overloads import Bottleneck
 from tests.support import node_pools, sampling

@@ -9,7 +9,7 @@ import gxsim
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.capacity.load.load_basis import Unseen, UsageSource
 from gxsim.analysis.capacity.load.load_result import N_MINUS_1, NOW
-from gxsim.analysis.edits.revisions import apply_changes
+from gxsim.analysis.fixes.edits.revisions import apply_changes
 from gxsim.commands.report.render import render
 from gxsim.kube.demand.workloads import build_demand
 from gxsim.model.spec.rates import scale_population, write_rate

@@ -9,8 +9,8 @@ import gxsim
 from gxsim.analysis.capacity.reserves import NO_RESERVES, RemovalGuard
 from gxsim.analysis.capacity.sizing import node_removal_search
 from gxsim.analysis.capacity.sizing.node_removal_search import RemovalSearch
+from gxsim.analysis.fit.placement.place import place_case
 from gxsim.analysis.fit.sampling import FailureTolerance
-from gxsim.analysis.placement.place import place_case
 from tests.support import builders as b
 
 

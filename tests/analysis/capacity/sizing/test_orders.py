@@ -5,12 +5,12 @@ import shlex
 import pytest
 
 import gxsim
+from gxsim.analysis.base.runs.order_search import MAX_RUNS, MIN_RUNS
+from gxsim.analysis.base.runs.work_budget import WorkBudget
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.capacity.sizing.orders import OrderScreen
+from gxsim.analysis.fit.placement.place import place_case
 from gxsim.analysis.fit.sampling import MAX_NODE_SETS, FailureTolerance
-from gxsim.analysis.placement.place import place_case
-from gxsim.analysis.runs.order_search import MAX_RUNS, MIN_RUNS
-from gxsim.analysis.runs.work_budget import WorkBudget
 from gxsim.commands.capacity.size.report.screen import size_answer
 from tests.support import builders as b
 from tests.support.answers import assert_fits_screen, screen, unwrapped

@@ -2,8 +2,8 @@
 
 import gxsim
 from gxsim.analysis.capacity.sizing.running_cluster import build_running_case
-from gxsim.analysis.edits.grown_case import grow_case
-from gxsim.analysis.placement.place import place_case
+from gxsim.analysis.fit.placement.place import place_case
+from gxsim.analysis.fixes.edits.grown_case import grow_case
 from tests.support import builders as b
 
 

@@ -5,8 +5,8 @@ import pytest
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.capacity.sizing.unhelped_pods import find_blocked_replacements
+from gxsim.analysis.fit.placement.place import place_case
 from gxsim.analysis.fit.sampling import FailureTolerance
-from gxsim.analysis.placement.place import place_case
 from tests.support import builders as b
 from tests.support.answers import screen, unwrapped
 

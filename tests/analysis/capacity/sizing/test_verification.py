@@ -5,14 +5,14 @@ import random
 import pytest
 
 import gxsim
+from gxsim.analysis.base.runs.work_budget import WorkBudget
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.capacity.sizing import verification
 from gxsim.analysis.capacity.sizing.verification import CheckDoubt
-from gxsim.analysis.edits.revisions import apply_changes
+from gxsim.analysis.failures.targets.judge import Status
+from gxsim.analysis.fixes.edits.revisions import apply_changes
 from gxsim.analysis.inputs.replay_case import WORK_PER_HPA_HOUR, choose_replay_period
-from gxsim.analysis.runs.work_budget import WorkBudget
-from gxsim.analysis.scenario.replay import replay
-from gxsim.analysis.targets.judge import Status
+from gxsim.analysis.questions.scenario.replay import replay
 from tests.support import sampling
 from tests.support.answers import assert_fits_screen, screen
 from tests.support.builders import container, deployment, document, hpa, live, node, pdb, snapshot

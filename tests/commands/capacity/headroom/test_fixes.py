@@ -3,9 +3,9 @@
 import pytest
 
 from gxsim.analysis.capacity.capacity_fixes import Concern
-from gxsim.analysis.placement.memory_pressure import FullNode
-from gxsim.analysis.remediation.propose import propose_control_plane
-from gxsim.analysis.targets.judge import Status
+from gxsim.analysis.failures.targets.judge import Status
+from gxsim.analysis.fit.placement.memory_pressure import FullNode
+from gxsim.analysis.fixes.remediation.propose import propose_control_plane
 from gxsim.commands.capacity.headroom.fixes import HeadroomQuestion, find_fixes, list_findings
 from gxsim.commands.capacity.headroom.load_findings import refer_to_size
 from gxsim.commands.capacity.headroom.result import FirstLimit, HeadroomConcern

@@ -18,15 +18,15 @@ from gxsim.analysis.capacity.copies.requested_increment import (
 )
 from gxsim.analysis.capacity.peak import scale_to_peak
 from gxsim.analysis.fit.engines.reschedule import simulate_rescheduling
-from gxsim.analysis.fit.sampling import choose_node_sets
-from gxsim.analysis.placement.increments import PodIncrement
-from gxsim.analysis.placement.place import place
-from gxsim.analysis.placement.resource_measures import (
+from gxsim.analysis.fit.placement.increments import PodIncrement
+from gxsim.analysis.fit.placement.place import place
+from gxsim.analysis.fit.placement.resource_measures import (
     REQUESTS,
     RequestRewriter,
     compute_free_resources,
     resource_measures,
 )
+from gxsim.analysis.fit.sampling import choose_node_sets
 from gxsim.commands.capacity.headroom.headroom import compute_headroom, headroom
 from gxsim.commands.capacity.headroom.result import Headroom
 from gxsim.errors import ScenarioError

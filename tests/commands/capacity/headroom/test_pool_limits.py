@@ -10,7 +10,7 @@ from gxsim.analysis.capacity.copies.requested_increment import (
     extract_tenant,
     median_pod,
 )
-from gxsim.analysis.placement.resource_measures import REQUESTS
+from gxsim.analysis.fit.placement.resource_measures import REQUESTS
 from gxsim.commands.capacity.headroom.pool_limits import Bound, count_at_pool_limits
 from tests.support import builders as b
 from tests.support.node_pools import app, karpenter_node, node_pool

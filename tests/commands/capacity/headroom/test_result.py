@@ -10,10 +10,10 @@ from gxsim.analysis.capacity.copies.free_capacity import SEARCH_LIMIT, Capacity
 from gxsim.analysis.capacity.failure_cases import FailureCases
 from gxsim.analysis.capacity.load.load_basis import LoadBasis
 from gxsim.analysis.capacity.pending_pods import PendingCounts, tabulate_pending
-from gxsim.analysis.edits.demand_growth import AddedDemand
-from gxsim.analysis.placement.memory_pressure import FullNode
-from gxsim.analysis.remediation.propose import propose_control_plane
-from gxsim.analysis.targets.judge import Status
+from gxsim.analysis.failures.targets.judge import Status
+from gxsim.analysis.fit.placement.memory_pressure import FullNode
+from gxsim.analysis.fixes.edits.demand_growth import AddedDemand
+from gxsim.analysis.fixes.remediation.propose import propose_control_plane
 from gxsim.commands.capacity.headroom.pool_limits import Bound, PoolHeadroom
 from gxsim.commands.capacity.headroom.result import build_fits_table
 from gxsim.commands.capacity.headroom.situations import Situation, WorstCase, record_worst_case

@@ -12,9 +12,9 @@ from hypothesis import strategies as st
 from typer.testing import CliRunner
 
 import gxsim
+from gxsim.analysis.base.runs.runner import SimulationStart
 from gxsim.analysis.capacity.sizing.repacking import unbind_movable_pods
-from gxsim.analysis.placement.movable import find_movable_pods
-from gxsim.analysis.runs.runner import SimulationStart
+from gxsim.analysis.fit.placement.movable import find_movable_pods
 from gxsim.cli import app
 from gxsim.commands.capacity.optimise.optimise import optimise
 from gxsim.commands.capacity.optimise.optimum import find_optimum, measure_optimality_gap

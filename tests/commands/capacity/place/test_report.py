@@ -8,7 +8,7 @@ from typer.testing import CliRunner
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.edits.revisions import apply_changes
+from gxsim.analysis.fixes.edits.revisions import apply_changes
 from gxsim.cli import app
 from gxsim.commands.report.render import render
 from tests.support import builders

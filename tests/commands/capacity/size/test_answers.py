@@ -28,14 +28,14 @@ from gxsim.analysis.capacity.sizing.surplus_tables import IDLE_PARTS, NODE_COUNT
 from gxsim.analysis.capacity.sizing.unhelped_pods import BLOCKED_REPLACEMENTS, BlockedReplacementRow
 from gxsim.analysis.capacity.sizing.verification import CheckDoubt, SavingViolation, Situation
 from gxsim.analysis.capacity.spare_replicas import RedundancySaving
-from gxsim.analysis.edits.demand_growth import AddedDemand
+from gxsim.analysis.failures.outage.effects import Effect
+from gxsim.analysis.failures.outage.impact import Impact
+from gxsim.analysis.failures.targets.judge import Status
+from gxsim.analysis.fit.placement.cost import COST, CostRow
+from gxsim.analysis.fit.placement.price_basis import PriceBasis
+from gxsim.analysis.fit.placement.reserves import ReserveCheck, measure_reserves
 from gxsim.analysis.fit.sampling import FailureTolerance
-from gxsim.analysis.outage.effects import Effect
-from gxsim.analysis.outage.impact import Impact
-from gxsim.analysis.placement.cost import COST, CostRow
-from gxsim.analysis.placement.price_basis import PriceBasis
-from gxsim.analysis.placement.reserves import ReserveCheck, measure_reserves
-from gxsim.analysis.targets.judge import Status
+from gxsim.analysis.fixes.edits.demand_growth import AddedDemand
 from gxsim.commands.capacity.size.concerns import SizeConcern
 from gxsim.commands.capacity.size.report.screen import size_answer
 from gxsim.commands.capacity.size.shape_plans import SHAPE_PLANS, ShapePlanRow

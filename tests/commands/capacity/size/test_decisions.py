@@ -10,9 +10,9 @@ import gxsim
 from gxsim.analysis.capacity.sizing.limit import LOSS, RESERVE, RESOURCE, STAYING, SizeLimit
 from gxsim.analysis.capacity.sizing.result import REMOVED
 from gxsim.analysis.capacity.sizing.verification import SavingViolation, Situation
-from gxsim.analysis.outage.effects import Effect
-from gxsim.analysis.outage.impact import Impact
-from gxsim.analysis.placement.place import place_case
+from gxsim.analysis.failures.outage.effects import Effect
+from gxsim.analysis.failures.outage.impact import Impact
+from gxsim.analysis.fit.placement.place import place_case
 from gxsim.commands.capacity.size.load_sizing import _find_exceeded_quotas, qualify_for_load
 from gxsim.commands.capacity.size.resilience_table import (
     RESILIENCE,

@@ -9,8 +9,8 @@ from gxsim.analysis.base.change import Change
 from gxsim.analysis.base.fix_table import Label
 from gxsim.analysis.capacity.sizing.result import REMOVED
 from gxsim.analysis.capacity.sizing.verification import CheckDoubt, SavingViolation, Situation
-from gxsim.analysis.outage.effects import Effect
-from gxsim.analysis.outage.impact import Impact
+from gxsim.analysis.failures.outage.effects import Effect
+from gxsim.analysis.failures.outage.impact import Impact
 from gxsim.commands.capacity.size.fixes import _advise_on_removal
 from gxsim.model.base.object_ref import ObjectRef
 from tests.support import builders as b

@@ -4,9 +4,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from gxsim.analysis.buying.offers import Offers, build_offers
 from gxsim.analysis.capacity.pool_limits import POOL_LIMITS, PoolLimitRow
 from gxsim.analysis.capacity.sizing.after_rollouts import RolloutScreen
+from gxsim.analysis.fit.buying.offers import Offers, build_offers
 from gxsim.commands.capacity.size import large_pods
 from tests.support.cases.sizings import (
     NODE,

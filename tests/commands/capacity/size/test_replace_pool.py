@@ -5,8 +5,8 @@ from typer.testing import CliRunner
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.buying.replaced_pool import find_replaced_nodes
 from gxsim.analysis.capacity.sizing.problem import SizingProblem
+from gxsim.analysis.fit.buying.replaced_pool import find_replaced_nodes
 from gxsim.cli import app as cli
 from gxsim.commands.capacity.size.report.screen import size_answer
 from gxsim.commands.report.render import render

@@ -13,10 +13,10 @@ from hypothesis import strategies as st
 from typer.testing import CliRunner
 
 import gxsim
-from gxsim.analysis.buying import buyer
-from gxsim.analysis.buying.offers import _list_existing_shapes
 from gxsim.analysis.capacity.sizing import mix_search, node_removal_search
 from gxsim.analysis.capacity.sizing.repacking import unbind_movable_pods
+from gxsim.analysis.fit.buying import buyer
+from gxsim.analysis.fit.buying.offers import _list_existing_shapes
 from gxsim.analysis.fit.packing import kinds
 from gxsim.cli import app
 from gxsim.kube.scheduler import Framework

@@ -7,7 +7,7 @@ import pytest
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.placement.reserves import find_missed_reserves
+from gxsim.analysis.fit.placement.reserves import find_missed_reserves
 from gxsim.model.spec.suite import read_expectation
 from tests.support.builders import daemon_set, deployment, document, node, running, snapshot, write_yaml
 

@@ -8,8 +8,8 @@ import pytest
 import gxsim
 from gxsim.analysis.base.fix_table import Label, list_fixes, select_fixes
 from gxsim.analysis.capacity.sizing.verification import SavingsVerifier
-from gxsim.analysis.edits.revisions import Revision
-from gxsim.analysis.targets.suite import Suite
+from gxsim.analysis.failures.targets.suite import Suite
+from gxsim.analysis.fixes.edits.revisions import Revision
 from gxsim.commands.changes.advise import cost_changes
 from gxsim.commands.changes.advise.cost_changes import FEWER_NODES, collect_worker_traits, try_cost_changes
 from gxsim.commands.changes.advise.report import advise_answer

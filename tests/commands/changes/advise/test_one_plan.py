@@ -3,11 +3,11 @@
 import pytest
 
 import gxsim
-from gxsim.analysis.advice.whole_plan import prepare_checker
 from gxsim.analysis.base.change import Change
 from gxsim.analysis.base.fix_table import Fix, Label, Measure, MeasuredFinding, list_fixes
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.edits.revisions import Revision
+from gxsim.analysis.fixes.advice.whole_plan import prepare_checker
+from gxsim.analysis.fixes.edits.revisions import Revision
 from gxsim.commands.changes.advise.advise import JoinedPlan
 from tests.support import builders as b
 from tests.support.answers import screen

@@ -6,10 +6,10 @@ import math
 import pytest
 
 import gxsim
-from gxsim.analysis.advice.candidate import read_measure
 from gxsim.analysis.base.fix_table import Label, list_fixes
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.edits.revisions import apply_changes
+from gxsim.analysis.fixes.advice.candidate import read_measure
+from gxsim.analysis.fixes.edits.revisions import apply_changes
 from gxsim.commands.changes.check import fixes
 from gxsim.commands.changes.check.report.screen import check_answer
 from gxsim.commands.changes.check.rules.workload_rules import PINNED

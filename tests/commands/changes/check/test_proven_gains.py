@@ -5,9 +5,9 @@ from math import inf
 import pytest
 
 import gxsim
-from gxsim.analysis.advice.candidate import TrialFinding
-from gxsim.analysis.advice.fix_sentences import describe_gains
 from gxsim.analysis.base.fix_table import Measure, MeasuredFinding
+from gxsim.analysis.fixes.advice.candidate import TrialFinding
+from gxsim.analysis.fixes.advice.fix_sentences import describe_gains
 from gxsim.commands.changes.review.findings import ERROR, WARNING, Finding
 from gxsim.commands.changes.review.fixes import describe_partial_gains, measure_finding
 from tests.support import builders as k8s

@@ -5,7 +5,7 @@ import yaml
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.remediation.remedy import Remedy
+from gxsim.analysis.fixes.remediation.remedy import Remedy
 from gxsim.commands.changes.review.suite.detection import is_suite
 from tests.support.builders import deployment, dump_yaml, node, resource, service
 from tests.support.cases.diffs import WEB

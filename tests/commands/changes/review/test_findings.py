@@ -4,8 +4,8 @@ from math import inf
 
 import pytest
 
-from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.remediation.remedy import Remedy
+from gxsim.analysis.fixes.remediation.proposal import Proposal
+from gxsim.analysis.fixes.remediation.remedy import Remedy
 from gxsim.commands.changes.review.file_line import FileLine
 from gxsim.commands.changes.review.findings import WARNING, Downtime, Finding
 

@@ -8,7 +8,7 @@ import pytest
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.capacity.sizing.result import REMOVED
-from gxsim.analysis.outage.effects import UnselectedPods
+from gxsim.analysis.failures.outage.effects import UnselectedPods
 from gxsim.simulation.reasons import Reason, ReasonCode
 from tests.support import builders
 from tests.support.random_clusters import random_cluster

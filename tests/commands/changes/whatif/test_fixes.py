@@ -5,9 +5,9 @@ import pytest
 import gxsim
 from gxsim.analysis.base.change import Change
 from gxsim.analysis.base.fix_table import Fix, Label, list_fixes, select_fixes
-from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.remediation.remedy import Remedy
-from gxsim.analysis.runs.work_budget import DEFAULT_WORK
+from gxsim.analysis.base.runs.work_budget import DEFAULT_WORK
+from gxsim.analysis.fixes.remediation.proposal import Proposal
+from gxsim.analysis.fixes.remediation.remedy import Remedy
 from gxsim.commands.changes.whatif import fixes
 from gxsim.commands.report.render import render
 from tests.support import builders as b

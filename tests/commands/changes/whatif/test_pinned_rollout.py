@@ -3,7 +3,7 @@
 import pytest
 
 import gxsim
-from gxsim.analysis.remediation.remedy import Remedy
+from gxsim.analysis.fixes.remediation.remedy import Remedy
 from gxsim.commands.changes.review.findings import NOT_READY
 from tests.support import builders
 from tests.support.cases.web_app import saved

@@ -6,16 +6,16 @@ from pathlib import Path
 
 import pytest
 
+from gxsim.analysis.base.state.initial_state import build_initial_state
 from gxsim.analysis.capacity.copies.quality import (
     fragmentation_percent,
     gpu_fragmentation_percent,
     measure_quality,
     skews,
 )
-from gxsim.analysis.comparison.placement_diff import compare_placements
-from gxsim.analysis.edits.keep_placement import roll_out_change
-from gxsim.analysis.placement.place import Placed, place
-from gxsim.analysis.state.initial_state import build_initial_state
+from gxsim.analysis.fit.placement.place import Placed, place
+from gxsim.analysis.fixes.edits.keep_placement import roll_out_change
+from gxsim.analysis.questions.comparison.placement_diff import compare_placements
 from gxsim.commands.changes.whatif.result import WhatIf
 from gxsim.commands.changes.whatif.whatif import whatif
 from gxsim.errors import ScenarioError

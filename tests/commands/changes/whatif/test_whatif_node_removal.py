@@ -9,7 +9,7 @@ from typer.testing import CliRunner
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.capacity.sizing.result import REMOVED
-from gxsim.analysis.drain import node_removal
+from gxsim.analysis.questions.drain import node_removal
 from gxsim.cli import app
 from gxsim.commands.report.render import render
 from gxsim.model.base.notes import NoteCode

@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from gxsim.analysis.drain.drain import drain
+from gxsim.analysis.fit.placement.place import place
 from gxsim.analysis.inputs.case import resolve_case
-from gxsim.analysis.placement.place import place
-from gxsim.analysis.scenario.simulate import simulate
+from gxsim.analysis.questions.drain.drain import drain
+from gxsim.analysis.questions.scenario.simulate import simulate
 from gxsim.commands.capacity.explain.explain import explain
 from gxsim.commands.changes.diff.diff import diff
 from gxsim.commands.changes.whatif.result import WhatIf

@@ -9,10 +9,10 @@ import pytest
 from typer.testing import CliRunner
 
 import gxsim
+from gxsim.analysis.base.runs.runner import SimulationStart
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.inputs.case import resolve_case
-from gxsim.analysis.runs.runner import SimulationStart
-from gxsim.analysis.scenario.alert_runs import AlertRuns
+from gxsim.analysis.questions.scenario.alert_runs import AlertRuns
 from gxsim.cli import app
 from gxsim.commands.report.render import render
 from gxsim.monitoring.alertmanager.missed_routes import find_missed_receivers
@@ -180,7 +180,7 @@ def test_a_time_until_a_notification_is_unknown_if_it_depends_on_a_guess(scenari
 
 @pytest.mark.parametrize(("replays", "others"), [(1, ()), (0, ("scaling of shop/db",))])
 def test_a_cause_is_a_guess_beyond_the_last_replay(scenario, monkeypatch, replays, others):
-    monkeypatch.setattr("gxsim.analysis.scenario.alert_runs.MAX_REPLAYS", replays)
+    monkeypatch.setattr("gxsim.analysis.questions.scenario.alert_runs.MAX_REPLAYS", replays)
     assert only(gxsim.alerts(scenario([rule(SLOW)], scale("db"), BRIEF)).alerts)["other_causes"] == others
 
 

@@ -6,7 +6,7 @@ from fnmatch import fnmatchcase
 import pytest
 
 from gxsim.analysis.inputs.case import resolve_case
-from gxsim.analysis.scenario.monitored import simulate_for_monitoring
+from gxsim.analysis.questions.scenario.monitored import simulate_for_monitoring
 from gxsim.monitoring.config.monitoring_setup import monitoring_setup
 from gxsim.monitoring.exporters.registry import EXPORTERS
 from gxsim.monitoring.promql.syntax import find_selectors, parse

@@ -1,7 +1,7 @@
 """A DaemonSet pod whose node was replaced is not waited for."""
 
 import gxsim
-from gxsim.analysis.runs.runner import SimulationStart
+from gxsim.analysis.base.runs.runner import SimulationStart
 from gxsim.commands.failures.availability.recoveries import RecoverySimulator
 from gxsim.commands.failures.availability.steady_state import FailureFreeState
 from tests.support import builders as b

@@ -15,9 +15,9 @@ import numpy as np
 import pytest
 import yaml
 
+from gxsim.analysis.base.runs.runner import RunSpec, SimulationStart, node_stop_fault, simulate_failures
 from gxsim.analysis.inputs.case import load
-from gxsim.analysis.runs.runner import RunSpec, SimulationStart, node_stop_fault, simulate_failures
-from gxsim.analysis.scenario.simulate import simulate
+from gxsim.analysis.questions.scenario.simulate import simulate
 from gxsim.commands.failures.availability import structure as module
 from gxsim.commands.failures.availability.caveats import CaveatCode
 from gxsim.commands.failures.availability.fault_tree.system import FailureEffect

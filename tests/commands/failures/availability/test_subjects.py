@@ -3,8 +3,8 @@
 import pytest
 
 import gxsim
-from gxsim.analysis.outage.ingress_paths import IngressPaths
-from gxsim.analysis.runs.runner import SimulationStart
+from gxsim.analysis.base.runs.runner import SimulationStart
+from gxsim.analysis.failures.outage.ingress_paths import IngressPaths
 from gxsim.commands.failures.availability.caveats import CaveatCode
 from tests.support.cases.downtime import INGRESS, NODES, THREE_WEBS, TRAEFIK, annotated, built, entering, need, web_with
 from tests.support.small_runs import app, write

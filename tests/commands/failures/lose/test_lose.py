@@ -13,10 +13,10 @@ import pytest
 import gxsim
 from gxsim import cli
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.drain.drain import drain
+from gxsim.analysis.fit.placement.place import place
+from gxsim.analysis.fit.placement.unschedulable import explain_denial
 from gxsim.analysis.inputs.missing_kinds import MISSING_PDBS_FOR_PREEMPTION
-from gxsim.analysis.placement.place import place
-from gxsim.analysis.placement.unschedulable import explain_denial
+from gxsim.analysis.questions.drain.drain import drain
 from gxsim.commands.capacity.explain.explain import explain
 from gxsim.commands.capacity.headroom.headroom import headroom
 from gxsim.commands.changes.whatif.whatif import whatif

@@ -5,8 +5,8 @@ from dataclasses import replace
 import pytest
 
 import gxsim
-from gxsim.analysis.outage.effects import Effect
-from gxsim.analysis.outage.impact import Impact
+from gxsim.analysis.failures.outage.effects import Effect
+from gxsim.analysis.failures.outage.impact import Impact
 from gxsim.commands.failures.lose.fixes import list_notable_impacts
 from gxsim.model.base.object_ref import ObjectRef
 from tests.support import builders as b

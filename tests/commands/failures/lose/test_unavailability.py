@@ -3,8 +3,8 @@
 import pytest
 
 import gxsim
-from gxsim.analysis.remediation.causes import Unavailability
-from gxsim.analysis.runs.runner import SimulationStart
+from gxsim.analysis.base.runs.runner import SimulationStart
+from gxsim.analysis.fixes.remediation.causes import Unavailability
 from gxsim.commands.failures.lose.result import find_unavailability
 from gxsim.loader.scenario.targets import POOL, ObjectTarget
 from gxsim.model.k8s.selectors import LabelSelector, Requirement

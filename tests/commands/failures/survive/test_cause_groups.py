@@ -6,8 +6,8 @@ import pytest
 from typer.testing import CliRunner
 
 import gxsim
-from gxsim.analysis.remediation.chooser import RemedyChooser
-from gxsim.analysis.remediation.remedy import Remedy
+from gxsim.analysis.fixes.remediation.chooser import RemedyChooser
+from gxsim.analysis.fixes.remediation.remedy import Remedy
 from gxsim.cli import app
 from gxsim.commands.failures.survive.report.user_outages import list_harm_bars
 from gxsim.commands.report.render import render

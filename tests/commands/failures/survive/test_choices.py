@@ -5,12 +5,12 @@ from dataclasses import replace
 import pytest
 
 import gxsim
-from gxsim.analysis.outage.failure_sweep import FailureSweep
-from gxsim.analysis.runs.failures import FailureKind
-from gxsim.analysis.runs.runner import SimulationStart
-from gxsim.analysis.runs.work_budget import VERDICT_FACTOR, WorkBudget
-from gxsim.analysis.targets.judge import Judge
-from gxsim.analysis.targets.suite import Suite
+from gxsim.analysis.base.runs.failures import FailureKind
+from gxsim.analysis.base.runs.runner import SimulationStart
+from gxsim.analysis.base.runs.work_budget import VERDICT_FACTOR, WorkBudget
+from gxsim.analysis.failures.outage.failure_sweep import FailureSweep
+from gxsim.analysis.failures.targets.judge import Judge
+from gxsim.analysis.failures.targets.suite import Suite
 from gxsim.commands.failures.survive import assess, damage_search
 from gxsim.commands.failures.survive.assess import AssessOptions, list_domains
 from gxsim.commands.failures.survive.damage_search import DamageSearch

@@ -7,18 +7,18 @@ from typer.testing import CliRunner
 
 import gxsim
 from benchmarks.production import write_cluster
+from gxsim.analysis.base.runs.runner import SimulationStart
+from gxsim.analysis.base.runs.work_budget import WorkBudget
 from gxsim.analysis.base.verdict import Verdict
+from gxsim.analysis.failures.outage.damage import ONE_NODE, TWO_NODES, EvaluationMethod
+from gxsim.analysis.failures.outage.detectors import may_hide_effects
+from gxsim.analysis.failures.outage.failure_sweep import FailureSweep
+from gxsim.analysis.failures.outage.standard_failures import DURATION_S
+from gxsim.analysis.failures.targets.applications import Applications
+from gxsim.analysis.failures.targets.importance import Importance
+from gxsim.analysis.failures.targets.judge import Judge
+from gxsim.analysis.failures.targets.suite import Suite
 from gxsim.analysis.inputs.case import resolve_case
-from gxsim.analysis.outage.damage import ONE_NODE, TWO_NODES, EvaluationMethod
-from gxsim.analysis.outage.detectors import may_hide_effects
-from gxsim.analysis.outage.failure_sweep import FailureSweep
-from gxsim.analysis.outage.standard_failures import DURATION_S
-from gxsim.analysis.runs.runner import SimulationStart
-from gxsim.analysis.runs.work_budget import WorkBudget
-from gxsim.analysis.targets.applications import Applications
-from gxsim.analysis.targets.importance import Importance
-from gxsim.analysis.targets.judge import Judge
-from gxsim.analysis.targets.suite import Suite
 from gxsim.cli import app
 from gxsim.commands.failures.survive import damage_search
 from gxsim.commands.failures.survive.damage_search import DamageSearch
@@ -188,7 +188,7 @@ def test_a_later_job_may_preempt_after_a_failure(tmp_path, job_cpu, preempts):
 
 def test_the_score_reuses_only_runs_that_do_not_depend_on_the_scheduling_order(monkeypatch):
     """After node a fails, api preempts search only if it reaches the scheduler before web."""
-    monkeypatch.setattr("gxsim.analysis.runs.order_search.MAX_RUNS", 8)
+    monkeypatch.setattr("gxsim.analysis.base.runs.order_search.MAX_RUNS", 8)
     objects = [builders.node("a", cpu="4"), builders.node("b", cpu="3"), builders.node("c", cpu="4")]
     for name, cpu in (("api", "3"), ("web", "1")):
         objects += workload(name, "ac", cpu=cpu, pod_spec={"priority": 9})
@@ -204,7 +204,7 @@ def test_the_score_reuses_only_runs_that_do_not_depend_on_the_scheduling_order(m
 @pytest.mark.parametrize("seed", [1, 2, 3])
 def test_a_failure_is_explained_in_its_worst_order(monkeypatch, seed):
     """After node a fails, api preempts search in only some orders."""
-    monkeypatch.setattr("gxsim.analysis.runs.order_search.MAX_RUNS", 8)
+    monkeypatch.setattr("gxsim.analysis.base.runs.order_search.MAX_RUNS", 8)
     objects = [builders.node("a", cpu="4"), builders.node("b", cpu="3"), builders.node("c", cpu="4")]
     for name, cpu in (("api", "3"), ("web", "1")):
         objects += workload(name, "ac", cpu=cpu, pod_spec={"priority": 9})

@@ -6,9 +6,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from gxsim.analysis.outage.service_impact import ServiceImpact
-from gxsim.analysis.runs.failures import Failure, FailureKind
-from gxsim.analysis.runs.work_budget import WorkBudget
+from gxsim.analysis.base.runs.failures import Failure, FailureKind
+from gxsim.analysis.base.runs.work_budget import WorkBudget
+from gxsim.analysis.failures.outage.service_impact import ServiceImpact
 from gxsim.commands.failures.survive.measures import _outage_metrics, _pod_metrics
 from gxsim.commands.failures.survive.score import _build_score, compute_score
 from gxsim.simulation.reasons import Cause

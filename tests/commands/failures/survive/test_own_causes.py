@@ -3,8 +3,8 @@
 import pytest
 
 import gxsim
-from gxsim.analysis.remediation.chooser import list_reason_codes
-from gxsim.analysis.remediation.remedy import Remedy
+from gxsim.analysis.fixes.remediation.chooser import list_reason_codes
+from gxsim.analysis.fixes.remediation.remedy import Remedy
 from gxsim.simulation.reasons import ReasonCode
 from tests.support import builders as k8s
 

@@ -6,8 +6,8 @@ from math import inf
 import pytest
 
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.outage.damage import ONE_NODE, ZONES
-from gxsim.analysis.outage.effects import Effect, FailoverDoubt, OpenQuestion, Pauses
+from gxsim.analysis.failures.outage.damage import ONE_NODE, ZONES
+from gxsim.analysis.failures.outage.effects import Effect, FailoverDoubt, OpenQuestion, Pauses
 from gxsim.model.catalogue.store_settings import FAILOVER
 from tests.support.cases.survivals import CART, DB, get_situation
 from tests.support.suites import exception

@@ -10,10 +10,10 @@ import pytest
 from typer.testing import CliRunner, Result
 
 import gxsim
-from gxsim.analysis.edits.revisions import apply_changes
+from gxsim.analysis.base.runs.runner import SimulationStart
+from gxsim.analysis.failures.outage.service_impact import FailureRuns, simulate_impact
+from gxsim.analysis.fixes.edits.revisions import apply_changes
 from gxsim.analysis.inputs.case import resolve_case
-from gxsim.analysis.outage.service_impact import FailureRuns, simulate_impact
-from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.cli import app
 from gxsim.commands.failures.survive.score import Score, compute_score, format_score
 from tests.support.builders import Object
@@ -155,7 +155,7 @@ def test_after_a_change_only_what_reaches_it_is_played_again(tmp_path: Path, wor
 
 @pytest.mark.slow
 def test_the_best_change_is_found_on_a_screened_node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("gxsim.analysis.remediation.outcomes.count_affordable_nodes", lambda start: 0)
+    monkeypatch.setattr("gxsim.analysis.fixes.remediation.outcomes.count_affordable_nodes", lambda start: 0)
     path = written(tmp_path, [*pinned_app("mail", on="a"), *pinned_app("core"), *SHOP[2:4], SHOP[-1]])
     assert next(gxsim.survive(path, sizes=1).gains.table.rows())["workload"] == "default/core"
 

@@ -15,13 +15,13 @@ from hypothesis import strategies as st
 
 import gxsim
 from gxsim.analysis.base.fix_table import list_finding_fixes
-from gxsim.analysis.drain.drain import drain
-from gxsim.analysis.edits.keep_placement import place_case, roll_out_change
+from gxsim.analysis.base.state.initial_state import build_initial_state
 from gxsim.analysis.fit.displaced_pods import is_reschedulable
 from gxsim.analysis.fit.engines.reschedule import simulate_rescheduling
 from gxsim.analysis.fit.sampling import choose_node_sets
-from gxsim.analysis.remediation.remedy import Remedy
-from gxsim.analysis.state.initial_state import build_initial_state
+from gxsim.analysis.fixes.edits.keep_placement import place_case, roll_out_change
+from gxsim.analysis.fixes.remediation.remedy import Remedy
+from gxsim.analysis.questions.drain.drain import drain
 from gxsim.commands.failures.survive.survive import survive
 from gxsim.commands.report.render import render
 from gxsim.errors import ScenarioError
@@ -116,7 +116,7 @@ def test_survival_of_the_documented_cluster_agrees_wherever_its_control_plane_li
 @pytest.mark.skipif(sys.platform == "win32", reason="Windows keeps no signal from a process")
 def test_ctrl_c_is_left_to_the_parent_of_spawned_workers(monkeypatch) -> None:
     """A terminal sends it to them too; each would print a traceback."""
-    monkeypatch.setattr("gxsim.analysis.runs.parallel.can_fork", lambda: False)
+    monkeypatch.setattr("gxsim.analysis.base.runs.parallel.can_fork", lambda: False)
     told: list[int] = []
 
     def interrupt_workers(done: int, _: int) -> None:

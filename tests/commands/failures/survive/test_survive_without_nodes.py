@@ -4,7 +4,7 @@ import pytest
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.remediation.remedy import Remedy
+from gxsim.analysis.fixes.remediation.remedy import Remedy
 from gxsim.commands.report.render import render
 from gxsim.errors import ScenarioError
 from gxsim.model.k8s.snapshot_header import FORBIDDEN

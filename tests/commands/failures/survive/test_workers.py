@@ -13,8 +13,8 @@ from typer.testing import CliRunner
 
 import gxsim
 from benchmarks.production import write_cluster
-from gxsim.analysis.runs.engines import map_on_dask
-from gxsim.analysis.runs.parallel import map_runs
+from gxsim.analysis.base.runs.engines import map_on_dask
+from gxsim.analysis.base.runs.parallel import map_runs
 from gxsim.cli import app
 from gxsim.util.process_pool import pack_function
 from tests.support.dask_cluster import local_dask_cluster
@@ -45,7 +45,7 @@ def serial(snapshot):
 
 @pytest.mark.parametrize("forks", [sys.platform == "linux", False], ids=["forked", "spawned"])
 def test_workers_change_no_byte(snapshot, serial, forks, monkeypatch):
-    monkeypatch.setattr("gxsim.analysis.runs.parallel.can_fork", lambda: forks)
+    monkeypatch.setattr("gxsim.analysis.base.runs.parallel.can_fork", lambda: forks)
     assert answer(snapshot, "--jobs", "2") == serial
 
 
@@ -88,7 +88,7 @@ def test_the_plan_is_the_same_on_dask(dask_cluster, tmp_path, monkeypatch):
         sweeps.add(pack_function(function))
         return map_on_dask(function, items, dask)
 
-    monkeypatch.setattr("gxsim.analysis.runs.parallel.map_on_dask", record_sweep)
+    monkeypatch.setattr("gxsim.analysis.base.runs.parallel.map_on_dask", record_sweep)
     assert write_plan(tmp_path / "there", "--dask", address) == (screen, files)
     assert len(sweeps) > 1  # the cluster with the plan too
 

@@ -11,11 +11,11 @@ import yaml
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.edits.revisions import apply_changes
-from gxsim.analysis.outage.failure_sweep import FailureSweep
-from gxsim.analysis.remediation.fixes import ObjectionCode
-from gxsim.analysis.remediation.remedy import Remedy
-from gxsim.analysis.remediation.second_replica import confirm_replicas
+from gxsim.analysis.failures.outage.failure_sweep import FailureSweep
+from gxsim.analysis.fixes.edits.revisions import apply_changes
+from gxsim.analysis.fixes.remediation.fixes import ObjectionCode
+from gxsim.analysis.fixes.remediation.remedy import Remedy
+from gxsim.analysis.fixes.remediation.second_replica import confirm_replicas
 from gxsim.commands.failures.survive.written_plan import write_plan
 from gxsim.loader.write_back.changes import Obstacle
 from tests.support import builders as k8s

@@ -9,8 +9,8 @@ from random import Random
 import pytest
 from typer.testing import CliRunner
 
+from gxsim.analysis.base.runs.runner import SimulationStart
 from gxsim.analysis.inputs.case import resolve_case
-from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.cli import app
 from gxsim.commands.failures.lose.lose import lose
 from gxsim.commands.inputs.snapshot.anonymise import anonymise_snapshot

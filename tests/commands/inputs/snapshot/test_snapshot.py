@@ -16,7 +16,7 @@ from typing import Any
 import pytest
 
 import gxsim
-from gxsim.analysis.runs.runner import SimulationStart
+from gxsim.analysis.base.runs.runner import SimulationStart
 from gxsim.commands.inputs.snapshot import running_cluster
 from gxsim.commands.inputs.snapshot.anonymise import anonymise_snapshot
 from gxsim.commands.inputs.snapshot.kubectl import Connection, Kubectl

@@ -10,7 +10,7 @@ from typer.testing import CliRunner
 
 import gxsim
 from gxsim.analysis.inputs.load_options import LoadOptions
-from gxsim.analysis.scenario.simulate import simulate
+from gxsim.analysis.questions.scenario.simulate import simulate
 from gxsim.cli import app
 from gxsim.commands.studies.audit import registry
 from gxsim.commands.studies.audit.measure import Measurement, MeasureSpec, not_measured

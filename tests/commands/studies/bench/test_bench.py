@@ -18,7 +18,7 @@ from typer.testing import CliRunner
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.capacity.copies.quality import measure_quality
-from gxsim.analysis.edits.keep_placement import place_case
+from gxsim.analysis.fixes.edits.keep_placement import place_case
 from gxsim.cli import app
 from gxsim.commands.changes.review.suite import calibration
 from gxsim.commands.changes.review.suite.calibration import relative_duration

@@ -9,8 +9,8 @@ import pytest
 from typer.testing import CliRunner, Result
 
 import gxsim
-from gxsim.analysis.drain.drain_run import find_blocked_drains
-from gxsim.analysis.runs.runner import SimulationStart
+from gxsim.analysis.base.runs.runner import SimulationStart
+from gxsim.analysis.questions.drain.drain_run import find_blocked_drains
 from gxsim.cli import app
 from gxsim.commands.failures.survive.result import SELECTS_NO_POD
 from gxsim.commands.studies.fleet.fleet import analyse_fleet

@@ -10,7 +10,7 @@ import pytest
 from typer.testing import CliRunner
 
 import gxsim
-from gxsim.analysis.runs import runner as play
+from gxsim.analysis.base.runs import runner as play
 from gxsim.cli import app
 from gxsim.commands.report.render import render
 from gxsim.commands.studies.sweep import rounds

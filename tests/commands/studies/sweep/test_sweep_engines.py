@@ -10,7 +10,7 @@ import psutil
 import pytest
 
 import gxsim
-from gxsim.analysis.runs import parallel
+from gxsim.analysis.base.runs import parallel
 from gxsim.commands.studies.sweep.rounds import TaskFactory
 from gxsim.commands.studies.sweep.store import RunStore
 from gxsim.commands.studies.sweep.worker import KILLED, RunOutcome

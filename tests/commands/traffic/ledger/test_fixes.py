@@ -4,8 +4,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from gxsim.analysis.outage.effects import Effect
-from gxsim.analysis.outage.impact import Impact
+from gxsim.analysis.failures.outage.effects import Effect
+from gxsim.analysis.failures.outage.impact import Impact
 from gxsim.commands.traffic.ledger.fixes import RECONNECT, find_fixes
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.simulation.dependencies.graph import CHANNEL

@@ -8,8 +8,8 @@ from typer.testing import CliRunner
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.latency.request_load import prepare_requests
-from gxsim.analysis.scenario.traffic_problems import ProblemKind
+from gxsim.analysis.questions.latency.request_load import prepare_requests
+from gxsim.analysis.questions.scenario.traffic_problems import ProblemKind
 from gxsim.cli import app
 from gxsim.commands.report.render import render
 from tests.support import builders

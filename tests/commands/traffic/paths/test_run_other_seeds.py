@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 
 from gxsim import drain, lose, run, upgrade
-from gxsim.analysis.outage.find_impacts import OTHER_RUN_VERDICTS
-from gxsim.analysis.scenario.impacts import with_impacts
+from gxsim.analysis.failures.outage.find_impacts import OTHER_RUN_VERDICTS
+from gxsim.analysis.questions.scenario.impacts import with_impacts
 from gxsim.commands.report.render import render
 from gxsim.report.failures.effects import describe_effect
 from gxsim.simulation.results.ranges import LAST_BACK, NO_MAJORITY, WORKLOAD, flag_metric, range_table

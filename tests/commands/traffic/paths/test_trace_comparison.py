@@ -8,7 +8,7 @@ import yaml
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.latency.trace_comparison import TracedLatencyRow, find_mismatches
+from gxsim.analysis.questions.latency.trace_comparison import TracedLatencyRow, find_mismatches
 from gxsim.commands.traffic.paths.report.screen import paths_answer
 from gxsim.model.base.notes import GapReason
 from gxsim.report.common.model_file import model_file_lines

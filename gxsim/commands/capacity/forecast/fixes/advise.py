@@ -10,15 +10,15 @@ from datetime import date
 
 import numpy as np
 
-from gxsim.analysis.advice.candidate import TrialFinding
 from gxsim.analysis.base.change import Change
 from gxsim.analysis.base.fix_table import (
     Fix,
     Label,
     Measure,
 )
-from gxsim.analysis.remediation.fixes import Shorthand, to_change
-from gxsim.analysis.remediation.volume_growth import describe_operator_resize, propose_larger_volume
+from gxsim.analysis.fixes.advice.candidate import TrialFinding
+from gxsim.analysis.fixes.remediation.fixes import Shorthand, to_change
+from gxsim.analysis.fixes.remediation.volume_growth import describe_operator_resize, propose_larger_volume
 from gxsim.commands.capacity.forecast.fixes.plan import advise_on_capacity, describe_history, load_option
 from gxsim.commands.capacity.forecast.fixes.subjects import Subject, disk_key, trend_key
 from gxsim.commands.capacity.forecast.plan.storage import plan_storage, round_size
@@ -59,8 +59,8 @@ from gxsim.util.sentences import Command, Option, Sentence
 from gxsim.util.units import human_bytes, human_duration, listed, plural
 
 # These import the simulator.
-lazy from gxsim.analysis.advice.question import ChangedCluster, Question, TrialReply
-lazy from gxsim.analysis.advice.try_fix import try_fix
+lazy from gxsim.analysis.fixes.advice.question import ChangedCluster, Question, TrialReply
+lazy from gxsim.analysis.fixes.advice.try_fix import try_fix
 
 ROUNDING_MARGIN = 1.005  # A size that is rounded to three digits must still be enough.
 MAX_LASTING_CHANCE = 0.5  # of filling within the horizon; below it, a disk has no likely date

@@ -12,8 +12,8 @@ from gxsim.analysis.base.fix_table import Fix, Label, Measure, MeasuredFinding
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.capacity.capacity_fixes import advise_on_path_outage, advise_on_pinned_outages
 from gxsim.analysis.capacity.load.load_result import N_MINUS_1
-from gxsim.analysis.remediation.propose import propose_for_unrelieved_overload
-from gxsim.analysis.remediation.remedy import Remedy
+from gxsim.analysis.fixes.remediation.propose import propose_for_unrelieved_overload
+from gxsim.analysis.fixes.remediation.remedy import Remedy
 from gxsim.commands.capacity.forecast.capacity_forecast import CapacityForecast
 from gxsim.commands.capacity.forecast.dates import first_day_of
 from gxsim.commands.capacity.forecast.fixes.subjects import Subject, step_key

@@ -6,9 +6,9 @@ from contextlib import contextmanager
 from copy import copy
 from typing import NamedTuple
 
-from gxsim.analysis.buying.market import Counts
-from gxsim.analysis.buying.offers import Offer, build_offers, rank_existing_shapes
-from gxsim.analysis.buying.trial_nodes import add_nodes, create_pods
+from gxsim.analysis.fit.buying.market import Counts
+from gxsim.analysis.fit.buying.offers import Offer, build_offers, rank_existing_shapes
+from gxsim.analysis.fit.buying.trial_nodes import add_nodes, create_pods
 from gxsim.analysis.fit.checker import reschedule_stranded_pods
 from gxsim.analysis.fit.placer import PodPlacer
 from gxsim.kube.controllers.admission.pod_control import NewPod

@@ -12,13 +12,13 @@ from fractions import Fraction
 import numpy as np
 
 from gxsim.analysis.base.change import Change
-from gxsim.analysis.buying.copies import choose_copied_nodes
-from gxsim.analysis.buying.trial_nodes import add_node, create_pods
 from gxsim.analysis.capacity.changes import change_input
-from gxsim.analysis.edits.edits import CHANGE_ORDER, parse_edits
-from gxsim.analysis.edits.revisions import apply_changes
-from gxsim.analysis.edits.stand_ins import build_stand_in
+from gxsim.analysis.fit.buying.copies import choose_copied_nodes
+from gxsim.analysis.fit.buying.trial_nodes import add_node, create_pods
 from gxsim.analysis.fit.displaced_pods import belongs_to_node, is_pinned_to_nodes
+from gxsim.analysis.fixes.edits.edits import CHANGE_ORDER, parse_edits
+from gxsim.analysis.fixes.edits.revisions import apply_changes
+from gxsim.analysis.fixes.edits.stand_ins import build_stand_in
 from gxsim.commands.capacity.forecast.plan.cluster import PlannedCluster
 from gxsim.commands.capacity.forecast.plan.steps import Cause, CauseKind, PlanStep, StepKind
 from gxsim.commands.capacity.forecast.timeline import DatedChange, DemandTimeline, EventKind

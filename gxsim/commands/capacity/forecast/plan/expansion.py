@@ -7,20 +7,20 @@ from itertools import compress
 
 import numpy as np
 
-from gxsim.analysis.buying.buyer import Expansion, OfferMask
-from gxsim.analysis.buying.market import Counts, NodeMarket
-from gxsim.analysis.buying.offers import Offer
-from gxsim.analysis.buying.trial_nodes import add_offered_nodes, find_accepting_offers
+from gxsim.analysis.base.runs.parallel import Nodes
+from gxsim.analysis.base.runs.work_budget import WorkBudget
 from gxsim.analysis.capacity.pool_response import let_pools_respond
 from gxsim.analysis.capacity.spare_replicas import SpareReplicas
+from gxsim.analysis.fit.buying.buyer import Expansion, OfferMask
+from gxsim.analysis.fit.buying.market import Counts, NodeMarket
+from gxsim.analysis.fit.buying.offers import Offer
+from gxsim.analysis.fit.buying.trial_nodes import add_offered_nodes, find_accepting_offers
 from gxsim.analysis.fit.checker import FitChecker, find_shortage_after
 from gxsim.analysis.fit.displaced_pods import belongs_to_node
 from gxsim.analysis.fit.orders import OrderTrial
 from gxsim.analysis.fit.outcomes import PendingPods
 from gxsim.analysis.fit.placer import PodPlacer
 from gxsim.analysis.fit.sampling import FailureTolerance, enumerate_failures, failure_kind, sample_failures
-from gxsim.analysis.runs.parallel import Nodes
-from gxsim.analysis.runs.work_budget import WorkBudget
 from gxsim.commands.capacity.forecast.plan.cluster import PlannedCluster
 from gxsim.commands.capacity.forecast.plan.limits import PoolSizes, measure_pools
 from gxsim.kube.scheduler import trial_state

@@ -10,8 +10,8 @@ from typing import NamedTuple
 from gxsim.analysis.base.change import Change
 from gxsim.analysis.capacity.changes import change_quota
 from gxsim.analysis.capacity.pool_limits import CLUSTER_RESOURCES
-from gxsim.analysis.edits.replica_growth import ReplicaCap
-from gxsim.analysis.placement.required_quotas import round_quota
+from gxsim.analysis.fit.placement.required_quotas import round_quota
+from gxsim.analysis.fixes.edits.replica_growth import ReplicaCap
 from gxsim.commands.capacity.forecast.plan.steps import Cause, CauseKind, PlanStep, StepKind
 from gxsim.commands.capacity.forecast.rates import GrowthRate
 from gxsim.kube.apiserver.pod_requests import Quantities

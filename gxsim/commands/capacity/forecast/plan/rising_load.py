@@ -15,9 +15,9 @@ from gxsim.analysis.capacity.load_relief import (
     is_tied_to_node,
     list_active_pods,
 )
-from gxsim.analysis.edits.load import LoadScope
-from gxsim.analysis.placement.required_quotas import RequiredQuotas
-from gxsim.analysis.utilisation.meter import LoadMeter
+from gxsim.analysis.fit.placement.required_quotas import RequiredQuotas
+from gxsim.analysis.fit.utilisation.meter import LoadMeter
+from gxsim.analysis.fixes.edits.load import LoadScope
 from gxsim.commands.capacity.forecast.plan.cluster import PlannedCluster
 from gxsim.commands.capacity.forecast.plan.hourly_bill import HourlyShares, MeasuredWeek
 from gxsim.commands.capacity.forecast.plan.limits import LEAD_MONTHS, REPLICAS, plan_max_replicas, plan_quotas

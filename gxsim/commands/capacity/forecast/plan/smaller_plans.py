@@ -9,12 +9,12 @@ from dataclasses import replace
 
 import numpy as np
 
-from gxsim.analysis.buying.buyer import Expansion, NodeBuyer, OfferMask, approach_from_below
-from gxsim.analysis.buying.market import Counts
 from gxsim.analysis.capacity.large_pods import PreemptionSaving, find_large_workloads, is_worth_preempting
 from gxsim.analysis.capacity.reserve_cuts import find_reserve_cuts
 from gxsim.analysis.capacity.reserves import Reserves
 from gxsim.analysis.capacity.spare_replicas import RedundancySaving, SpareReplicas
+from gxsim.analysis.fit.buying.buyer import Expansion, NodeBuyer, OfferMask, approach_from_below
+from gxsim.analysis.fit.buying.market import Counts
 from gxsim.analysis.fit.outcomes import PendingPods
 from gxsim.commands.capacity.forecast.plan.cluster import PlannedCluster
 from gxsim.commands.capacity.forecast.plan.expansion import MonthExpansion, MonthTrial

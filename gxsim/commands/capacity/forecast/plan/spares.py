@@ -9,10 +9,10 @@ from functools import partial
 
 import numpy as np
 
-from gxsim.analysis.buying.buyer import NodeBuyer
-from gxsim.analysis.buying.market import Counts
 from gxsim.analysis.capacity.sizing.limit import surviving_nodes
 from gxsim.analysis.capacity.spare_replicas import SpareReplicas
+from gxsim.analysis.fit.buying.buyer import NodeBuyer
+from gxsim.analysis.fit.buying.market import Counts
 from gxsim.analysis.fit.sampling import FailureTolerance
 from gxsim.commands.capacity.forecast.plan.cluster import PlannedCluster
 from gxsim.commands.capacity.forecast.plan.expansion import MonthExpansion

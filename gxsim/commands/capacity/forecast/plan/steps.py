@@ -15,11 +15,11 @@ from msgspec import structs
 from gxsim.analysis.base.change import Change, format_options
 from gxsim.analysis.base.result import tables_by_name
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
-from gxsim.analysis.buying.offers import Offer
 from gxsim.analysis.capacity.changes import merge_changes
+from gxsim.analysis.fit.buying.offers import Offer
+from gxsim.analysis.fit.placement.cost import Currency, summarise_cost
+from gxsim.analysis.fit.placement.price_basis import PriceBasis
 from gxsim.analysis.fit.sampling import FailureTolerance
-from gxsim.analysis.placement.cost import Currency, summarise_cost
-from gxsim.analysis.placement.price_basis import PriceBasis
 from gxsim.commands.capacity.forecast.dates import first_day_of
 from gxsim.commands.capacity.forecast.plan.hourly_bill import HourlyBill
 from gxsim.commands.capacity.forecast.rates import GrowthRate, is_due_soon, is_soon

@@ -4,7 +4,7 @@ from collections.abc import Iterable, Iterator
 from fractions import Fraction
 
 from gxsim.analysis.base.change import Change
-from gxsim.analysis.placement.required_quotas import round_quota
+from gxsim.analysis.fit.placement.required_quotas import round_quota
 from gxsim.commands.capacity.forecast.plan.steps import Cause, CauseKind, PlanStep, StepKind
 from gxsim.model.catalogue.volume_size_fields import find_size_field
 from gxsim.model.k8s.cluster import Cluster

@@ -15,8 +15,8 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.analysis.capacity.load_relief import is_tied_to_node
-from gxsim.analysis.edits.demand_growth import group_growing_pods
-from gxsim.analysis.edits.load import LoadScope, resolve_load_scope
+from gxsim.analysis.fixes.edits.demand_growth import group_growing_pods
+from gxsim.analysis.fixes.edits.load import LoadScope, resolve_load_scope
 from gxsim.errors import Argument
 from gxsim.kube.demand.workloads import get_demand
 from gxsim.kube.scheduler import place

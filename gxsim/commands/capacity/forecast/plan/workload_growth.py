@@ -7,9 +7,9 @@ from functools import cache, partial
 
 import numpy as np
 
-from gxsim.analysis.buying.trial_nodes import create_pods
-from gxsim.analysis.edits.demand_growth import DemandGrowth, Floats, GrowingPods
-from gxsim.analysis.placement.required_quotas import RequiredQuotas, sum_quotas
+from gxsim.analysis.fit.buying.trial_nodes import create_pods
+from gxsim.analysis.fit.placement.required_quotas import RequiredQuotas, sum_quotas
+from gxsim.analysis.fixes.edits.demand_growth import DemandGrowth, Floats, GrowingPods
 from gxsim.commands.capacity.forecast.plan.cluster import PlannedCluster
 from gxsim.commands.capacity.forecast.plan.events import LaunchedCase, WithheldPods
 from gxsim.commands.capacity.forecast.plan.hourly_bill import HourlyShares, MeasuredWeek

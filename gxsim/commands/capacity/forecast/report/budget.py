@@ -4,7 +4,7 @@ import math
 from collections.abc import Iterator
 from datetime import UTC, date, datetime
 
-from gxsim.analysis.placement.price_basis import describe_spot_fix
+from gxsim.analysis.fit.placement.price_basis import describe_spot_fix
 from gxsim.commands.capacity.forecast.dates import ForecastStart, first_day_of
 from gxsim.commands.capacity.forecast.plan.spending import Spending, SpendingKind, list_bill_periods, list_spending
 from gxsim.commands.capacity.forecast.plan.steps import POOL_MONTHS, CapacityPlan, PlanStep, StepKind

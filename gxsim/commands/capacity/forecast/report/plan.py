@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from itertools import product
 from pathlib import Path
 
-from gxsim.analysis.placement.blocker_labels import constraint_label, resource_label
+from gxsim.analysis.fit.placement.blocker_labels import constraint_label, resource_label
 from gxsim.commands.capacity.forecast.plan.steps import PLAN, CapacityPlan, Cause, CauseKind, PlanStep, StepKind
 from gxsim.commands.capacity.forecast.timeline import DatedChange, DemandPeak, EventKind
 from gxsim.commands.capacity.forecast.wording.steps import describe_action, is_machine_type, name_action, name_nodes

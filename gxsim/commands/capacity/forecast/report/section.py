@@ -5,7 +5,7 @@ from collections.abc import Callable, Hashable, Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
-from gxsim.analysis.targets.environments import Purpose, classify_name
+from gxsim.analysis.failures.targets.environments import Purpose, classify_name
 from gxsim.report.common.block import Block, Foot
 from gxsim.report.text.formatting import listed
 from gxsim.report.text.grid import Grid

@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Iterator, Sequence
 
 from gxsim.analysis.base.fix_table import Fix, select_fixes
-from gxsim.analysis.placement.blocker_labels import constraint_label, resource_label
+from gxsim.analysis.fit.placement.blocker_labels import constraint_label, resource_label
 from gxsim.commands.capacity.forecast.dates import first_day_of
 from gxsim.commands.capacity.forecast.fixes.plan import list_first_steps
 from gxsim.commands.capacity.forecast.fixes.subjects import step_key

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 
 from gxsim.analysis.capacity.load.load_result import N_MINUS_1, NOW, ZONE_DOWN, LoadLimits
-from gxsim.analysis.edits.percentile_requests import P95
+from gxsim.analysis.fixes.edits.percentile_requests import P95
 from gxsim.commands.capacity.headroom.fits import FitCount, HeadroomRow, read_fit_count, stops_scheduling
 from gxsim.commands.capacity.headroom.report.headroom import SITUATIONS, limit_text
 from gxsim.commands.capacity.headroom.report.limits import format_full_at, format_used, name_limit

@@ -4,8 +4,8 @@ from dataclasses import replace
 from functools import partial
 
 from gxsim.analysis.capacity.requests.request_advice import RAISE, UsageAdviceRow
-from gxsim.analysis.edits.percentile_requests import P95
-from gxsim.analysis.placement.resource_measures import VOLUMES
+from gxsim.analysis.fit.placement.resource_measures import VOLUMES
+from gxsim.analysis.fixes.edits.percentile_requests import P95
 from gxsim.commands.capacity.headroom.fits import FitCount, HeadroomRow, read_fit_count, stops_scheduling
 from gxsim.commands.capacity.headroom.result import FREE_MEASURES, PREEMPTION, QUOTA, FreeCapacityRow, Headroom
 from gxsim.commands.capacity.headroom.shapes import SHAPES, SMALLEST, ExtraNodeRow

@@ -27,7 +27,7 @@ from gxsim.util.sentences import join_sentences
 from gxsim.util.units import human_cpu
 
 if TYPE_CHECKING:
-    from gxsim.analysis.latency.highest_load import ObjectiveLimit
+    from gxsim.analysis.questions.latency.highest_load import ObjectiveLimit
 
 TITLES = {
     NOW: "Load that fits",

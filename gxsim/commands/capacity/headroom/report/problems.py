@@ -6,8 +6,8 @@ from gxsim.analysis.base.fix_table import Fix, select_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.capacity.capacity_fixes import Concern
 from gxsim.analysis.capacity.load.load_result import N_MINUS_1, NOW, LoadLimits, format_multiple
-from gxsim.analysis.placement.memory_pressure import describe_overrun
-from gxsim.analysis.placement.resource_measures import USAGE, VOLUMES
+from gxsim.analysis.fit.placement.memory_pressure import describe_overrun
+from gxsim.analysis.fit.placement.resource_measures import USAGE, VOLUMES
 from gxsim.commands.capacity.headroom.report.headroom import limit_text
 from gxsim.commands.capacity.headroom.report.limits import describe_objective, explain_limit
 from gxsim.commands.capacity.headroom.result import FirstLimit, Headroom, HeadroomConcern

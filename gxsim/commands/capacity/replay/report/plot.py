@@ -7,8 +7,8 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
-from gxsim.analysis.outage.effects import Overloaded
-from gxsim.analysis.scenario.replay import Replay
+from gxsim.analysis.failures.outage.effects import Overloaded
+from gxsim.analysis.questions.scenario.replay import Replay
 from gxsim.report.charts.canvas import Canvas, get_colour, use_dates
 from gxsim.simulation.results.replay import HISTORY, REPLICAS, USAGE_GAPS
 

@@ -4,10 +4,10 @@ from collections.abc import Iterator
 
 from gxsim.analysis.base.fix_table import FIXES, list_fixes, select_fixes
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.outage.effects import Effect, MemoryKills
-from gxsim.analysis.outage.impact import Impact
-from gxsim.analysis.scenario.replay import Replay
-from gxsim.analysis.scenario.replay_fixes import impact_key
+from gxsim.analysis.failures.outage.effects import Effect, MemoryKills
+from gxsim.analysis.failures.outage.impact import Impact
+from gxsim.analysis.questions.scenario.replay import Replay
+from gxsim.analysis.questions.scenario.replay_fixes import impact_key
 from gxsim.loader.nodes.prices import PRICE, format_money
 from gxsim.model.base.input_limits import LIMIT_FACTOR, OPTION
 from gxsim.model.base.notes import ABOUT_SERVICES

@@ -8,8 +8,8 @@ from gxsim.analysis.capacity.capacity_fixes import Concern
 from gxsim.analysis.capacity.sizing.result import REMOVED, SCHEDULED, Sizing
 from gxsim.analysis.capacity.sizing.surplus_tables import IdlePart
 from gxsim.analysis.capacity.sizing.verification import SavingVerification
+from gxsim.analysis.fit.placement.cost import is_spot_at_list_price
 from gxsim.analysis.fit.sampling import MAX_CHECKED_FAILURES
-from gxsim.analysis.placement.cost import is_spot_at_list_price
 from gxsim.commands.capacity.size.report.grids import group_by_part
 from gxsim.commands.capacity.size.report.headline import describe_failures, is_left_to_autoscaler
 from gxsim.commands.capacity.size.report.problems import find_assumption

@@ -9,8 +9,8 @@ from typing import NamedTuple
 from gxsim.analysis.capacity.sizing.limit import LOSS, RESERVE, RESOURCE, SizeLimit, surviving_nodes
 from gxsim.analysis.capacity.sizing.result import REMOVED, Sizing
 from gxsim.analysis.capacity.sizing.surplus_tables import IDLE_PARTS, IdlePart, IdlePartRow
-from gxsim.analysis.placement.blocker_labels import constraint_label, resource_label
-from gxsim.analysis.placement.scale_down import ScaleDownRow
+from gxsim.analysis.fit.placement.blocker_labels import constraint_label, resource_label
+from gxsim.analysis.fit.placement.scale_down import ScaleDownRow
 from gxsim.commands.capacity.size.resilience_table import RESILIENCE, ResilienceRow
 from gxsim.commands.capacity.size.shape_plans import ShapePlanRow
 from gxsim.loader.nodes.prices import format_money

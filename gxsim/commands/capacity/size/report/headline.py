@@ -10,9 +10,9 @@ from gxsim.analysis.capacity.capacity_fixes import Concern
 from gxsim.analysis.capacity.sizing.limit import RESERVE, SizeLimit
 from gxsim.analysis.capacity.sizing.mix_table import MixRow
 from gxsim.analysis.capacity.sizing.result import REMOVED, SCHEDULED, Sizing
+from gxsim.analysis.fit.placement.cost import REMOVED as REPLACED
+from gxsim.analysis.fit.placement.cost import summarise_cost
 from gxsim.analysis.fit.sampling import FailureTolerance
-from gxsim.analysis.placement.cost import REMOVED as REPLACED
-from gxsim.analysis.placement.cost import summarise_cost
 from gxsim.commands.capacity.size.concerns import SizeConcern
 from gxsim.commands.capacity.size.resilience_table import describe_mix, format_mix, format_monthly_cost, is_mix_brief
 from gxsim.loader.nodes.prices import format_money

@@ -20,8 +20,8 @@ from gxsim.analysis.capacity.sizing.verification import (
     list_new_overloads,
     shortage_of,
 )
-from gxsim.analysis.outage.effects import Effect
-from gxsim.analysis.targets.judge import Status
+from gxsim.analysis.failures.outage.effects import Effect
+from gxsim.analysis.failures.targets.judge import Status
 from gxsim.commands.capacity.size.concerns import SizeConcern
 from gxsim.commands.capacity.size.report.grids import describe_kept_nodes, limit_label
 from gxsim.commands.capacity.size.report.headline import (

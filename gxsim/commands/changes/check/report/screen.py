@@ -7,9 +7,9 @@ from typing import NamedTuple
 
 from gxsim.analysis.base.fix_table import Fix, list_fixes
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.targets.assessment import Assessment
-from gxsim.analysis.targets.stakes import Urgency
-from gxsim.analysis.targets.tiers import Tier
+from gxsim.analysis.failures.targets.assessment import Assessment
+from gxsim.analysis.failures.targets.stakes import Urgency
+from gxsim.analysis.failures.targets.tiers import Tier
 from gxsim.commands.changes.check.check import CheckResult
 from gxsim.commands.changes.check.problems import CheckProblem
 from gxsim.commands.changes.check.rules.access_rules import ESCALATION

@@ -5,10 +5,10 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
+from gxsim.analysis.base.state.reported_trouble import describe_next_step, explain_report
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.remediation.node_pressure import propose_for_condition
-from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.state.reported_trouble import describe_next_step, explain_report
+from gxsim.analysis.fixes.remediation.node_pressure import propose_for_condition
+from gxsim.analysis.fixes.remediation.proposal import Proposal
 from gxsim.commands.changes.check.rules.hpa_rules import find_missing_requests
 from gxsim.commands.changes.check.rules.warning_sign_rules import measure_age_s
 from gxsim.commands.changes.review.base.inspection import Inspection

@@ -8,8 +8,8 @@ from posixpath import dirname
 import numpy as np
 
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.placement.admission_denials import locate_in_pod_spec
-from gxsim.analysis.targets.severe_harm import SevereHarm
+from gxsim.analysis.failures.targets.severe_harm import SevereHarm
+from gxsim.analysis.fit.placement.admission_denials import locate_in_pod_spec
 from gxsim.commands.changes.review.base.change import ClusterView, ReviewedChange
 from gxsim.commands.changes.review.base.inspection import Inspection
 from gxsim.commands.changes.review.findings import (

@@ -8,16 +8,16 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.drain.blockers import observe_drain_run
-from gxsim.analysis.drain.upgrade import DEFAULT_REBOOT_S
-from gxsim.analysis.drain.upgrade_run import SETTLE_S, with_replacements
-from gxsim.analysis.outage.find_impacts import find_impacts, outage_impacts
-from gxsim.analysis.outage.impact import Impact, is_election
-from gxsim.analysis.outage.roles import role_keys
-from gxsim.analysis.runs.failures import BEGIN_S
-from gxsim.analysis.runs.runner import CompletedRun, RunSpec, SimulationStart, create_simulation
-from gxsim.analysis.runs.work_budget import WorkBudget, estimate_work
-from gxsim.analysis.state.pdb_eviction import eviction_blocker
+from gxsim.analysis.base.runs.failures import BEGIN_S
+from gxsim.analysis.base.runs.runner import CompletedRun, RunSpec, SimulationStart, create_simulation
+from gxsim.analysis.base.runs.work_budget import WorkBudget, estimate_work
+from gxsim.analysis.base.state.pdb_eviction import eviction_blocker
+from gxsim.analysis.failures.outage.find_impacts import find_impacts, outage_impacts
+from gxsim.analysis.failures.outage.impact import Impact, is_election
+from gxsim.analysis.failures.outage.roles import role_keys
+from gxsim.analysis.questions.drain.blockers import observe_drain_run
+from gxsim.analysis.questions.drain.upgrade import DEFAULT_REBOOT_S
+from gxsim.analysis.questions.drain.upgrade_run import SETTLE_S, with_replacements
 from gxsim.commands.changes.review.base.change import ClusterView
 from gxsim.commands.changes.review.base.inspection import Inspection
 from gxsim.commands.changes.review.base.pdb_status import (

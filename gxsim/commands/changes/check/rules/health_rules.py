@@ -7,28 +7,28 @@ from functools import cached_property
 
 import numpy as np
 
+from gxsim.analysis.base.state.service_status import ServiceStatus
+from gxsim.analysis.base.state.unready_pods import explain_unready
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.fit.displaced_pods import belongs_to_node
 from gxsim.analysis.fit.outcomes import pending_reason
-from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
-from gxsim.analysis.inputs.input_summary import find_split_groups
-from gxsim.analysis.placement.admission_denials import describe_quota_fix, describe_required_resources
-from gxsim.analysis.placement.job_fit import describe_job_fit, describe_job_fix
-from gxsim.analysis.placement.new_node import NewNodePrediction, NewNodePredictor
-from gxsim.analysis.placement.restarts import workload_key
-from gxsim.analysis.placement.unschedulable import explain_denial
-from gxsim.analysis.remediation.causes import Unschedulable
-from gxsim.analysis.remediation.effect_remedies import propose_scale_up
-from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.remediation.remedy import Remedy
-from gxsim.analysis.remediation.rollout_settings import offer_strategy, propose_for_multi_attach
-from gxsim.analysis.remediation.unready_pods import (
+from gxsim.analysis.fit.placement.admission_denials import describe_quota_fix, describe_required_resources
+from gxsim.analysis.fit.placement.job_fit import describe_job_fit, describe_job_fix
+from gxsim.analysis.fit.placement.new_node import NewNodePrediction, NewNodePredictor
+from gxsim.analysis.fit.placement.restarts import workload_key
+from gxsim.analysis.fit.placement.unschedulable import explain_denial
+from gxsim.analysis.fixes.remediation.causes import Unschedulable
+from gxsim.analysis.fixes.remediation.effect_remedies import propose_scale_up
+from gxsim.analysis.fixes.remediation.proposal import Proposal
+from gxsim.analysis.fixes.remediation.remedy import Remedy
+from gxsim.analysis.fixes.remediation.rollout_settings import offer_strategy, propose_for_multi_attach
+from gxsim.analysis.fixes.remediation.unready_pods import (
     propose_for_broken_components,
     propose_for_unready,
     propose_reading_events,
 )
-from gxsim.analysis.state.service_status import ServiceStatus
-from gxsim.analysis.state.unready_pods import explain_unready
+from gxsim.analysis.inputs.gaps.assumed_cluster import has_assumed_nodes
+from gxsim.analysis.inputs.input_summary import find_split_groups
 from gxsim.commands.changes.check.rules.single_point_rules import describe_impact, name_hosts
 from gxsim.commands.changes.review.base.inspection import Inspection
 from gxsim.commands.changes.review.base.next_pod import UNLESS_NODE_LOCAL, is_multi_attach_assumed, needs_surge

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from gxsim.analysis.placement.later_pods import find_autoscaled_workloads
+from gxsim.analysis.fit.placement.later_pods import find_autoscaled_workloads
 from gxsim.commands.changes.review.base.change import ClusterView, ReviewedChange
 from gxsim.commands.changes.review.base.inspection import Inspection
 from gxsim.commands.changes.review.base.next_pod import UNLESS_NODE_LOCAL, can_miss_volume, is_multi_attach_assumed

@@ -9,11 +9,11 @@ from dataclasses import replace
 
 import numpy as np
 
-from gxsim.analysis.placement.admission_denials import locate_in_pod_spec
-from gxsim.analysis.placement.place import place_case
-from gxsim.analysis.placement.restarts import workload_key
-from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.remediation.remedy import Remedy
+from gxsim.analysis.fit.placement.admission_denials import locate_in_pod_spec
+from gxsim.analysis.fit.placement.place import place_case
+from gxsim.analysis.fit.placement.restarts import workload_key
+from gxsim.analysis.fixes.remediation.proposal import Proposal
+from gxsim.analysis.fixes.remediation.remedy import Remedy
 from gxsim.commands.changes.check.rules.restart_rules import RULE
 from gxsim.commands.changes.review.base.change import ReviewedChange
 from gxsim.commands.changes.review.base.inspection import Inspection

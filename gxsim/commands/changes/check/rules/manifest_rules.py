@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.placement.place import Placed
+from gxsim.analysis.fit.placement.place import Placed
 from gxsim.commands.changes.review.base.inspection import Inspection
 from gxsim.commands.changes.review.findings import ERROR, NOT_JUDGED, WARNING, FieldPath, Finding, Key, qualified_name
 from gxsim.kube.apiserver.decoding import drop_unknown_fields

@@ -4,8 +4,8 @@ from collections import defaultdict
 from collections.abc import Iterator
 
 from gxsim.analysis.base.verdict import Verdict
+from gxsim.analysis.failures.outage.cluster_network import ClusterNetwork, policy_key
 from gxsim.analysis.inputs.input_summary import find_split_groups
-from gxsim.analysis.outage.cluster_network import ClusterNetwork, policy_key
 from gxsim.commands.changes.check.rules.single_point_rules import describe_impact
 from gxsim.commands.changes.review.base.inspection import Inspection
 from gxsim.commands.changes.review.findings import CONNECTION, ERROR, WARNING, Finding

@@ -4,18 +4,18 @@ import math
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 from dataclasses import replace
 
+from gxsim.analysis.base.runs.parallel import Nodes
+from gxsim.analysis.failures.outage.damage import Damage
+from gxsim.analysis.failures.outage.impact import Impact, is_election
 from gxsim.analysis.fit.checker import FitChecker
 from gxsim.analysis.fit.displaced_pods import belongs_to_node
 from gxsim.analysis.fit.outcomes import list_unplaced_pods, pending_despite_pools
+from gxsim.analysis.fit.placement.blocker_labels import describe_blockers
 from gxsim.analysis.fit.sampling import choose_node_sets
-from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
-from gxsim.analysis.outage.damage import Damage
-from gxsim.analysis.outage.impact import Impact, is_election
-from gxsim.analysis.placement.blocker_labels import describe_blockers
-from gxsim.analysis.remediation.causes import Unschedulable, find_too_few_pods
-from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.remediation.propose import propose_control_plane
-from gxsim.analysis.runs.parallel import Nodes
+from gxsim.analysis.fixes.remediation.causes import Unschedulable, find_too_few_pods
+from gxsim.analysis.fixes.remediation.proposal import Proposal
+from gxsim.analysis.fixes.remediation.propose import propose_control_plane
+from gxsim.analysis.inputs.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.commands.changes.check.rules.single_point_rules import (
     describe_impact,
     find_reported_objects,

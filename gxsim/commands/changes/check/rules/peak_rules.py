@@ -4,10 +4,10 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Any
 
-from gxsim.analysis.outage.impact import ImpactClass
-from gxsim.analysis.placement.later_pods import WorkloadPeak, find_peaks
-from gxsim.analysis.placement.peak_fit import PeakFit, PeakFitter
-from gxsim.analysis.remediation.preemption import name_constraints
+from gxsim.analysis.failures.outage.impact import ImpactClass
+from gxsim.analysis.fit.placement.later_pods import WorkloadPeak, find_peaks
+from gxsim.analysis.fit.placement.peak_fit import PeakFit, PeakFitter
+from gxsim.analysis.fixes.remediation.preemption import name_constraints
 from gxsim.commands.changes.review.base.change import ClusterView, ReviewedChange
 from gxsim.commands.changes.review.base.inspection import Inspection
 from gxsim.commands.changes.review.findings import ERROR, INFO, NOT_READY, PEAK, WARNING, FieldPath, Finding, Key

@@ -3,8 +3,8 @@
 from collections.abc import Iterator
 from typing import Annotated
 
-from gxsim.analysis.rbac.add_ons import NEEDS_HOST_ACCESS, classify_add_on
-from gxsim.analysis.rbac.pod_security import FailedCheck
+from gxsim.analysis.inputs.rbac.add_ons import NEEDS_HOST_ACCESS, classify_add_on
+from gxsim.analysis.inputs.rbac.pod_security import FailedCheck
 from gxsim.commands.changes.review.base.inspection import Inspection
 from gxsim.commands.changes.review.findings import ERROR, INFO, WARNING, Finding, Key, qualified_name
 from gxsim.kube.apiserver.pod_security import PodViolation

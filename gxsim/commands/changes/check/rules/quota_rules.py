@@ -12,12 +12,12 @@ from typing import NamedTuple
 import numpy as np
 
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.placement.admission_denials import describe_required_resources
-from gxsim.analysis.placement.increments import find_pod_creators
-from gxsim.analysis.placement.unschedulable import explain_denial
-from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.remediation.remedy import Remedy
-from gxsim.analysis.remediation.unblock import FIRST_STEP
+from gxsim.analysis.fit.placement.admission_denials import describe_required_resources
+from gxsim.analysis.fit.placement.increments import find_pod_creators
+from gxsim.analysis.fit.placement.unschedulable import explain_denial
+from gxsim.analysis.fixes.remediation.proposal import Proposal
+from gxsim.analysis.fixes.remediation.remedy import Remedy
+from gxsim.analysis.fixes.remediation.unblock import FIRST_STEP
 from gxsim.commands.changes.review.base.inspection import Inspection
 from gxsim.commands.changes.review.base.next_pod import EFFECTS, FINE, NO_SURGE, STUCK, rollout_bounds, rollout_effect
 from gxsim.commands.changes.review.findings import ERROR, WARNING, Finding, Key, qualified_name

@@ -7,11 +7,18 @@ from itertools import chain
 
 import numpy as np
 
-from gxsim.analysis.placement.replacement_fit import KUBELET
-from gxsim.analysis.placement.restart_tables import format_object_field
-from gxsim.analysis.placement.restarts import ADMISSION, CONTROLLER, SCHEDULER, VOLUME, RestartObstacle, workload_key
-from gxsim.analysis.remediation.causes import Unschedulable
-from gxsim.analysis.remediation.proposal import Proposal
+from gxsim.analysis.fit.placement.replacement_fit import KUBELET
+from gxsim.analysis.fit.placement.restart_tables import format_object_field
+from gxsim.analysis.fit.placement.restarts import (
+    ADMISSION,
+    CONTROLLER,
+    SCHEDULER,
+    VOLUME,
+    RestartObstacle,
+    workload_key,
+)
+from gxsim.analysis.fixes.remediation.causes import Unschedulable
+from gxsim.analysis.fixes.remediation.proposal import Proposal
 from gxsim.commands.changes.review.base.inspection import Inspection
 from gxsim.commands.changes.review.findings import ERROR, WARNING, Finding, Key, qualified_name
 from gxsim.kube.state import ORIGIN_PLACEMENT, pod_top_owners

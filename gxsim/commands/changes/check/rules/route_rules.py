@@ -6,9 +6,8 @@ Both ``check`` and ``diff`` use these rules.
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.state.operator_services import OPERATOR_NAME, is_operator_service
-from gxsim.analysis.state.route_backends import (
+from gxsim.analysis.base.state.operator_services import OPERATOR_NAME, is_operator_service
+from gxsim.analysis.base.state.route_backends import (
     EXTERNAL_NAME,
     SERVICE,
     BackendFault,
@@ -17,6 +16,7 @@ from gxsim.analysis.state.route_backends import (
     find_route_backends,
     index_services,
 )
+from gxsim.analysis.base.verdict import Verdict
 from gxsim.commands.changes.review.base.change import ClusterView, ReviewedChange
 from gxsim.commands.changes.review.base.inspection import Inspection
 from gxsim.commands.changes.review.findings import ERROR, NO_ENDPOINT, WARNING, FieldPath, Finding, Key, qualified_name

@@ -9,11 +9,11 @@ from dataclasses import replace
 from functools import cache, partial
 from itertools import product
 
+from gxsim.analysis.base.state.selector_index import NAME_LABELS, LabelledObject, Namespaces, format_selector
+from gxsim.analysis.base.state.service_clients import ServiceClients
+from gxsim.analysis.base.state.service_status import ServiceStatus
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.outage.cluster_network import policy_key
-from gxsim.analysis.state.selector_index import NAME_LABELS, LabelledObject, Namespaces, format_selector
-from gxsim.analysis.state.service_clients import ServiceClients
-from gxsim.analysis.state.service_status import ServiceStatus
+from gxsim.analysis.failures.outage.cluster_network import policy_key
 from gxsim.commands.changes.check.rules.ineffective_affinity import check_placement_rules
 from gxsim.commands.changes.check.rules.selector_checker import (
     HARMLESS,

@@ -7,16 +7,16 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Annotated
 
-from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
-from gxsim.analysis.outage.damage import Damage
-from gxsim.analysis.outage.effects import CriticalDomain, Effect
-from gxsim.analysis.outage.impact import HOST, Impact, ImpactClass
-from gxsim.analysis.remediation.causes import find_too_few_pods
-from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.remediation.propose import propose_control_plane
-from gxsim.analysis.runs.failures import FailureKey, FailureKind
-from gxsim.analysis.targets.judge import Judge, disruption_of
-from gxsim.analysis.targets.quorum_warnings import RULE, find_quorum_warnings
+from gxsim.analysis.base.runs.failures import FailureKey, FailureKind
+from gxsim.analysis.failures.outage.damage import Damage
+from gxsim.analysis.failures.outage.effects import CriticalDomain, Effect
+from gxsim.analysis.failures.outage.impact import HOST, Impact, ImpactClass
+from gxsim.analysis.failures.targets.judge import Judge, disruption_of
+from gxsim.analysis.failures.targets.quorum_warnings import RULE, find_quorum_warnings
+from gxsim.analysis.fixes.remediation.causes import find_too_few_pods
+from gxsim.analysis.fixes.remediation.proposal import Proposal
+from gxsim.analysis.fixes.remediation.propose import propose_control_plane
+from gxsim.analysis.inputs.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.commands.changes.review.base.inspection import Inspection
 from gxsim.commands.changes.review.findings import ERROR, SEE_SURVIVE, WARNING, Finding, Key
 from gxsim.kube.state.columns import ORIGIN_SCHEDULER

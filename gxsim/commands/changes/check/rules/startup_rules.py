@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from dataclasses import replace
 
-from gxsim.analysis.placement.admission_denials import locate_in_pod_spec
+from gxsim.analysis.fit.placement.admission_denials import locate_in_pod_spec
 from gxsim.commands.changes.review.base.change import ReviewedChange
 from gxsim.commands.changes.review.base.inspection import Inspection
 from gxsim.commands.changes.review.findings import ERROR, NOT_JUDGED, STARTUP_CYCLE, WARNING, Finding

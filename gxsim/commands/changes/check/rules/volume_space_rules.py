@@ -4,7 +4,7 @@ from collections.abc import Container, Iterator
 
 import numpy as np
 
-from gxsim.analysis.placement.restarts import workload_key
+from gxsim.analysis.fit.placement.restarts import workload_key
 from gxsim.commands.changes.review.base.change import ReviewedChange
 from gxsim.commands.changes.review.base.inspection import Inspection
 from gxsim.commands.changes.review.findings import ERROR, WARNING, Finding

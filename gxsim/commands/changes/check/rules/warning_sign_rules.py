@@ -3,10 +3,10 @@
 import math
 from collections.abc import Iterator, Sequence
 
-from gxsim.analysis.edits.replica_growth import ReplicaCap, describe_raising_maximum
-from gxsim.analysis.placement.memory_pressure import describe_overrun, find_full_nodes
-from gxsim.analysis.remediation.node_pressure import propose_higher_request
-from gxsim.analysis.remediation.unready_pods import build_logs_command, propose_for_oom_kill
+from gxsim.analysis.fit.placement.memory_pressure import describe_overrun, find_full_nodes
+from gxsim.analysis.fixes.edits.replica_growth import ReplicaCap, describe_raising_maximum
+from gxsim.analysis.fixes.remediation.node_pressure import propose_higher_request
+from gxsim.analysis.fixes.remediation.unready_pods import build_logs_command, propose_for_oom_kill
 from gxsim.commands.changes.review.base.inspection import Inspection
 from gxsim.commands.changes.review.base.measurements import (
     HPA_AT_MAX,

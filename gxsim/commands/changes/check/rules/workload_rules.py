@@ -2,13 +2,13 @@
 
 from collections.abc import Hashable, Iterator
 
-from gxsim.analysis.placement.new_node import GetsNode, NewNodePredictor
-from gxsim.analysis.placement.restarts import workload_key
-from gxsim.analysis.placement.unschedulable import explain_denial
-from gxsim.analysis.remediation.causes import Confined
-from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.remediation.remedy import Remedy
-from gxsim.analysis.remediation.rollout_settings import propose_for_multi_attach
+from gxsim.analysis.fit.placement.new_node import GetsNode, NewNodePredictor
+from gxsim.analysis.fit.placement.restarts import workload_key
+from gxsim.analysis.fit.placement.unschedulable import explain_denial
+from gxsim.analysis.fixes.remediation.causes import Confined
+from gxsim.analysis.fixes.remediation.proposal import Proposal
+from gxsim.analysis.fixes.remediation.remedy import Remedy
+from gxsim.analysis.fixes.remediation.rollout_settings import propose_for_multi_attach
 from gxsim.commands.changes.review.base.inspection import Inspection
 from gxsim.commands.changes.review.base.next_pod import (
     UNLESS_NODE_LOCAL,

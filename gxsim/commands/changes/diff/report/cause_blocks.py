@@ -6,7 +6,7 @@ from math import inf
 from typing import NamedTuple
 
 from gxsim.analysis.base.fix_table import Fix, list_fixes, select_fixes
-from gxsim.analysis.targets.mechanisms import MechanismFinder
+from gxsim.analysis.failures.targets.mechanisms import MechanismFinder
 from gxsim.commands.changes.diff.finding_order import FAILURE_RULES, PRICE_RULES, order_by_cause, order_findings
 from gxsim.commands.changes.diff.report.changes_table import describe_downtime, name_field
 from gxsim.commands.changes.diff.result import DiffResult

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from dataclasses import replace
 
-from gxsim.analysis.targets.exception_entries import format_entry
+from gxsim.analysis.failures.targets.exception_entries import format_entry
 from gxsim.commands.changes.diff.report.changes_table import INDENT
 from gxsim.model.spec.suite import Accepted
 from gxsim.report.common.answer import Answer, Essential

@@ -7,13 +7,13 @@ import numpy as np
 
 from gxsim.analysis.capacity.copies.free_capacity import CapacityAfterFailures, SearchOptions, count_capacity
 from gxsim.analysis.capacity.copies.requested_increment import median_pod
-from gxsim.analysis.comparison.placement_diff import SurvivalChangeRow, count_worst_pending
 from gxsim.analysis.fit.displaced_pods import belongs_to_node
+from gxsim.analysis.fit.placement.increments import PodIncrement
+from gxsim.analysis.fit.placement.resource_measures import REQUESTS
 from gxsim.analysis.fit.sampling import choose_node_sets
-from gxsim.analysis.placement.increments import PodIncrement
-from gxsim.analysis.placement.resource_measures import REQUESTS
-from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.remediation.remedy import Remedy
+from gxsim.analysis.fixes.remediation.proposal import Proposal
+from gxsim.analysis.fixes.remediation.remedy import Remedy
+from gxsim.analysis.questions.comparison.placement_diff import SurvivalChangeRow, count_worst_pending
 from gxsim.commands.changes.review.base.change import ClusterView, ReviewedChange
 from gxsim.commands.changes.review.findings import CLUSTER, WARNING, Finding, Key
 from gxsim.kube.state import CPU, MEMORY

@@ -3,15 +3,15 @@
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
+from gxsim.analysis.base.runs.control_plane_failures import ControlPlaneFailures
+from gxsim.analysis.base.runs.failures import FailureKey, FailureKind, failures_by_key
+from gxsim.analysis.base.runs.runner import with_leader
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.edits.rollouts import loses_control_plane
-from gxsim.analysis.outage.outages import CONTROL_PLANE
-from gxsim.analysis.remediation.control_plane import ETCD_SIZES, plan_control_plane
-from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.remediation.propose import propose_control_plane, propose_control_plane_nodes
-from gxsim.analysis.runs.control_plane_failures import ControlPlaneFailures
-from gxsim.analysis.runs.failures import FailureKey, FailureKind, failures_by_key
-from gxsim.analysis.runs.runner import with_leader
+from gxsim.analysis.failures.outage.outages import CONTROL_PLANE
+from gxsim.analysis.fixes.edits.rollouts import loses_control_plane
+from gxsim.analysis.fixes.remediation.control_plane import ETCD_SIZES, plan_control_plane
+from gxsim.analysis.fixes.remediation.proposal import Proposal
+from gxsim.analysis.fixes.remediation.propose import propose_control_plane, propose_control_plane_nodes
 from gxsim.commands.changes.review.base.change import ClusterView, ReviewedChange
 from gxsim.commands.changes.review.findings import ERROR, Finding, Key
 from gxsim.simulation.raft.control_plane_roles import control_plane_roles

@@ -24,11 +24,11 @@ from typing import Any
 
 import numpy as np
 
+from gxsim.analysis.base.runs.failures import Failure
+from gxsim.analysis.failures.outage.failure_sweep import FailureSweep
 from gxsim.analysis.fit.displaced_pods import NodeDisruption, is_reschedulable
-from gxsim.analysis.gaps.gap_notes import find_gap_notes
-from gxsim.analysis.outage.failure_sweep import FailureSweep
-from gxsim.analysis.placement.later_pods import LaterPods
-from gxsim.analysis.runs.failures import Failure
+from gxsim.analysis.fit.placement.later_pods import LaterPods
+from gxsim.analysis.inputs.gaps.gap_notes import find_gap_notes
 from gxsim.commands.changes.review.base.change import ClusterView, ReviewedChange
 from gxsim.commands.changes.review.findings import Key
 from gxsim.kube.apiserver.apply import apply_manifest

@@ -16,11 +16,11 @@ from operator import attrgetter
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.analysis.base.runs.failures import Failure, FailureKey, FailureKind
+from gxsim.analysis.base.runs.work_budget import DEFAULT_WORK, WORK_PER_PENDING_POD, WorkBudget
+from gxsim.analysis.failures.outage.failure_sweep import FailureSweep
 from gxsim.analysis.fit.outcomes import nodes_out_of_memory
-from gxsim.analysis.outage.failure_sweep import FailureSweep
-from gxsim.analysis.runs.failures import Failure, FailureKey, FailureKind
-from gxsim.analysis.runs.work_budget import DEFAULT_WORK, WORK_PER_PENDING_POD, WorkBudget
-from gxsim.analysis.utilisation.meter import has_requests
+from gxsim.analysis.fit.utilisation.meter import has_requests
 from gxsim.commands.changes.diff.rules.control_plane import control_plane_leader, control_plane_node_names
 from gxsim.commands.changes.diff.rules.edit_reach import EditReach, find_edited_applications
 from gxsim.commands.changes.review.base.change import ClusterView, ReviewedChange

@@ -6,18 +6,18 @@ from functools import cached_property
 from math import inf
 from typing import NamedTuple
 
-from gxsim.analysis.outage.comparison import TIMING_NOISE, SweepImpacts, Tolerance, compare_sweeps
-from gxsim.analysis.outage.effects import Effect
-from gxsim.analysis.outage.failure_sweep import MAX_EXHAUSTIVE
-from gxsim.analysis.outage.impact import Impact, is_election, sort_impacts
-from gxsim.analysis.remediation.causes import NodeOutOfMemory, Preempted, Unschedulable
-from gxsim.analysis.remediation.chooser import list_reason_codes
-from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.runs.failures import FailureKey
-from gxsim.analysis.runs.work_budget import skipped_failure_notes
-from gxsim.analysis.state.service_status import find_unready_services
-from gxsim.analysis.targets.judge import disruption_of
-from gxsim.analysis.targets.suite import Suite
+from gxsim.analysis.base.runs.failures import FailureKey
+from gxsim.analysis.base.runs.work_budget import skipped_failure_notes
+from gxsim.analysis.base.state.service_status import find_unready_services
+from gxsim.analysis.failures.outage.comparison import TIMING_NOISE, SweepImpacts, Tolerance, compare_sweeps
+from gxsim.analysis.failures.outage.effects import Effect
+from gxsim.analysis.failures.outage.failure_sweep import MAX_EXHAUSTIVE
+from gxsim.analysis.failures.outage.impact import Impact, is_election, sort_impacts
+from gxsim.analysis.failures.targets.judge import disruption_of
+from gxsim.analysis.failures.targets.suite import Suite
+from gxsim.analysis.fixes.remediation.causes import NodeOutOfMemory, Preempted, Unschedulable
+from gxsim.analysis.fixes.remediation.chooser import list_reason_codes
+from gxsim.analysis.fixes.remediation.proposal import Proposal
 from gxsim.commands.changes.diff.rules.control_plane import control_plane_findings, label_with_leader
 from gxsim.commands.changes.diff.rules.failure_domains import NODE, ChangeScope, Suspicion, is_trade_of_victims
 from gxsim.commands.changes.review.base.change import ClusterView

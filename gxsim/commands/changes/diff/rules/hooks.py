@@ -10,7 +10,8 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.placement.job_fit import (
+from gxsim.analysis.failures.targets.severe_harm import SevereHarm
+from gxsim.analysis.fit.placement.job_fit import (
     JobFit,
     count_parallel_pods,
     describe_job_fit,
@@ -18,7 +19,6 @@ from gxsim.analysis.placement.job_fit import (
     fit_hook,
     fit_jobs,
 )
-from gxsim.analysis.targets.severe_harm import SevereHarm
 from gxsim.commands.changes.review.base.change import ClusterView, ReviewedChange
 from gxsim.commands.changes.review.findings import ERROR, NOT_READY, WARNING, Finding, Key, qualified_name
 from gxsim.kube.apiserver.pod_references import list_required_objects, missing_configuration

@@ -12,10 +12,10 @@ import numpy as np
 
 from gxsim.analysis.base.assumed_load import find_assumed_load
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.edits.keep_placement import roll_out_templates
-from gxsim.analysis.targets.exceptions import ExceptionTracker
-from gxsim.analysis.targets.judge import Status
-from gxsim.analysis.targets.suite import Suite
+from gxsim.analysis.failures.targets.exceptions import ExceptionTracker
+from gxsim.analysis.failures.targets.judge import Status
+from gxsim.analysis.failures.targets.suite import Suite
+from gxsim.analysis.fixes.edits.keep_placement import roll_out_templates
 from gxsim.commands.changes.diff.rules.workload import WorkloadChange
 from gxsim.commands.changes.review.base.change import ClusterView, ReviewedChange
 from gxsim.commands.changes.review.findings import ACCEPTED, ERROR, LATENCY, WARNING, Finding, Key
@@ -34,8 +34,8 @@ from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.spec.expectation import Expectation
 from gxsim.model.spec.suite import ALL_PATHS, ANSWERED, select_paths
 from gxsim.simulation.faults.operations import RESTARTED_AT
-lazy from gxsim.analysis.latency.objectives import ObjectiveMeter, ObjectiveResult
-lazy from gxsim.analysis.latency.trace_comparison import COMPARED, MIN_SLOWDOWN
+lazy from gxsim.analysis.questions.latency.objectives import ObjectiveMeter, ObjectiveResult
+lazy from gxsim.analysis.questions.latency.trace_comparison import COMPARED, MIN_SLOWDOWN
 
 BUSY_NODE_SHARE = 0.5  # assumed: while other pods leave this much of a node's CPU idle, they delay no request
 VERDICTS = {Status.MET: HOLDS, Status.ACCEPTED: ACCEPTED, Status.UNDECIDED: UNDECIDED, Status.VIOLATED: BROKEN}

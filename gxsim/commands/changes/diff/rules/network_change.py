@@ -7,10 +7,10 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.connectivity.connection import Ruling
-from gxsim.analysis.connectivity.open_ports import uniform_blocks
-from gxsim.analysis.connectivity.peers import OUTSIDE, ConnectionPeer, PeerAbbreviator, external_host
-from gxsim.analysis.outage.cluster_network import ClusterNetwork, policy_key
+from gxsim.analysis.failures.outage.cluster_network import ClusterNetwork, policy_key
+from gxsim.analysis.inputs.connectivity.connection import Ruling
+from gxsim.analysis.inputs.connectivity.open_ports import uniform_blocks
+from gxsim.analysis.inputs.connectivity.peers import OUTSIDE, ConnectionPeer, PeerAbbreviator, external_host
 from gxsim.commands.changes.diff.rules.connection_table import CLOSES, CONNECTION_CHANGES, OPENS, ConnectionChangeRow
 from gxsim.commands.changes.review.base.change import ReviewedChange
 from gxsim.commands.changes.review.base.edits import differing_path

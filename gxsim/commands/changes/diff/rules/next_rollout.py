@@ -8,11 +8,11 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from gxsim.analysis.capacity.copies.free_capacity import is_plain
-from gxsim.analysis.placement.rollout_bounds import find_rollout_bounds
-from gxsim.analysis.placement.unschedulable import explain_node_autoscaling
-from gxsim.analysis.remediation.causes import RolloutDowntime
-from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.remediation.remedy import Remedy
+from gxsim.analysis.fit.placement.rollout_bounds import find_rollout_bounds
+from gxsim.analysis.fit.placement.unschedulable import explain_node_autoscaling
+from gxsim.analysis.fixes.remediation.causes import RolloutDowntime
+from gxsim.analysis.fixes.remediation.proposal import Proposal
+from gxsim.analysis.fixes.remediation.remedy import Remedy
 from gxsim.commands.changes.diff.rules.workload import WorkloadChange, new_workloads
 from gxsim.commands.changes.review.base.change import ClusterView, ReviewedChange
 from gxsim.commands.changes.review.base.next_pod import (

@@ -7,12 +7,12 @@ import numpy as np
 
 from gxsim.analysis.base.assumed_load import find_assumed_load
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.outage.overloads import judge_overload
-from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.remediation.remedy import Remedy
-from gxsim.analysis.utilisation.meter import LoadMeter, has_load
-from gxsim.analysis.utilisation.reasons import describe_shortage, scaling_blocker
-from gxsim.analysis.utilisation.table import Limit, Load, Pods
+from gxsim.analysis.failures.outage.overloads import judge_overload
+from gxsim.analysis.fit.utilisation.meter import LoadMeter, has_load
+from gxsim.analysis.fit.utilisation.reasons import describe_shortage, scaling_blocker
+from gxsim.analysis.fit.utilisation.table import Limit, Load, Pods
+from gxsim.analysis.fixes.remediation.proposal import Proposal
+from gxsim.analysis.fixes.remediation.remedy import Remedy
 from gxsim.commands.changes.diff.rules.unready_pods import propose_for_quota
 from gxsim.commands.changes.review.base.change import ClusterView, ReviewedChange
 from gxsim.commands.changes.review.findings import ERROR, WARNING, Finding, qualified_name

@@ -4,12 +4,12 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from functools import cache
 
-from gxsim.analysis.placement.admission_denials import describe_quota_fix
-from gxsim.analysis.placement.unschedulable import explain_denial
-from gxsim.analysis.remediation.changes import allow_one_eviction
-from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.remediation.remedy import Remedy
-from gxsim.analysis.remediation.unblock import FIRST_STEP
+from gxsim.analysis.fit.placement.admission_denials import describe_quota_fix
+from gxsim.analysis.fit.placement.unschedulable import explain_denial
+from gxsim.analysis.fixes.remediation.changes import allow_one_eviction
+from gxsim.analysis.fixes.remediation.proposal import Proposal
+from gxsim.analysis.fixes.remediation.remedy import Remedy
+from gxsim.analysis.fixes.remediation.unblock import FIRST_STEP
 from gxsim.commands.changes.diff.rules.unready_pods import propose_for_quota
 from gxsim.commands.changes.diff.rules.workload import WorkloadChange, existing_workloads, new_jobs, new_workloads
 from gxsim.commands.changes.review.base.change import ClusterView, ReviewedChange

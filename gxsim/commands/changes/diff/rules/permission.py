@@ -4,11 +4,11 @@ from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 
-from gxsim.analysis.rbac.authorizer import Grant
-from gxsim.analysis.rbac.escalation import EscalationPath
-from gxsim.analysis.rbac.named_objects import WorkloadObjectIndex
-from gxsim.analysis.rbac.privilege_diff import expand_requests, find_new_privileges
-from gxsim.analysis.rbac.privileges import GrantIndex, HeldPrivilege, describe_privilege, grant_fields
+from gxsim.analysis.inputs.rbac.authorizer import Grant
+from gxsim.analysis.inputs.rbac.escalation import EscalationPath
+from gxsim.analysis.inputs.rbac.named_objects import WorkloadObjectIndex
+from gxsim.analysis.inputs.rbac.privilege_diff import expand_requests, find_new_privileges
+from gxsim.analysis.inputs.rbac.privileges import GrantIndex, HeldPrivilege, describe_privilege, grant_fields
 from gxsim.commands.changes.check.rules.access_rules import (
     PRIVILEGE,
     describe_subject,

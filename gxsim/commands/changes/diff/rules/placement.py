@@ -6,9 +6,9 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.placement.restarts import RestartObstacle, check_restarts, workload_key
-from gxsim.analysis.remediation.causes import Confined
-from gxsim.analysis.remediation.proposal import Proposal
+from gxsim.analysis.fit.placement.restarts import RestartObstacle, check_restarts, workload_key
+from gxsim.analysis.fixes.remediation.causes import Confined
+from gxsim.analysis.fixes.remediation.proposal import Proposal
 from gxsim.commands.changes.check.rules.ineffective_affinity import placement_rules, unmatched_rule_kinds
 from gxsim.commands.changes.diff.rules.workload import WorkloadChange, existing_workloads, new_jobs
 from gxsim.commands.changes.review.base.change import ClusterView, ReviewedChange

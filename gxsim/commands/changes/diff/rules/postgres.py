@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.targets.severe_harm import SevereHarm
+from gxsim.analysis.failures.targets.severe_harm import SevereHarm
 from gxsim.commands.changes.review.base.change import ReviewedChange
 from gxsim.commands.changes.review.findings import ERROR, NO_ENDPOINT, WARNING, Finding, Key, qualified_name
 from gxsim.loader.apply.pruning import find_deletion

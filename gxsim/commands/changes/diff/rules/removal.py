@@ -8,10 +8,10 @@ from dataclasses import replace
 from functools import cached_property
 from typing import Any
 
+from gxsim.analysis.base.state.route_backends import find_route_backends
+from gxsim.analysis.base.state.service_clients import ServiceClients
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.state.route_backends import find_route_backends
-from gxsim.analysis.state.service_clients import ServiceClients
-from gxsim.analysis.targets.severe_harm import SevereHarm
+from gxsim.analysis.failures.targets.severe_harm import SevereHarm
 from gxsim.commands.changes.diff.rules.workload import WorkloadChange, existing_workloads
 from gxsim.commands.changes.review.base.change import ReviewedChange
 from gxsim.commands.changes.review.findings import ERROR, INFO, WARNING, Finding, Key, qualified_name

@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
-from gxsim.analysis.placement.job_fit import count_parallel_pods
+from gxsim.analysis.fit.placement.job_fit import count_parallel_pods
 from gxsim.commands.changes.diff.rules.workload import WorkloadChange, existing_workloads, matching_containers
 from gxsim.commands.changes.review.base.change import ClusterView, ReviewedChange
 from gxsim.commands.changes.review.base.next_pod import workload_size

@@ -8,26 +8,26 @@ from itertools import groupby
 from math import inf
 from typing import Any
 
+from gxsim.analysis.base.runs.preemption import Preemptor
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.drain.blockers import HOST_PATH, LOCAL_DATA, OUT_OF_MEMORY, TOLERATES_CORDON
-from gxsim.analysis.drain.impacts import find_obstacle_impact
-from gxsim.analysis.drain.node_removal import (
+from gxsim.analysis.failures.outage.effects import Effect
+from gxsim.analysis.failures.outage.impact import Impact, ImpactClass, object_ref
+from gxsim.analysis.failures.outage.races import Outcome, RaceRow, combine_races
+from gxsim.analysis.failures.targets.severe_harm import SevereHarm, classify_severe_harm
+from gxsim.analysis.fixes.edits.rollout_result import RolloutInterruption, RolloutResult
+from gxsim.analysis.fixes.edits.rollout_tables import DriftedNodeRow
+from gxsim.analysis.fixes.remediation.causes import Preempted, RolloutDowntime
+from gxsim.analysis.fixes.remediation.proposal import Proposal
+from gxsim.analysis.fixes.remediation.remedy import Remedy
+from gxsim.analysis.inputs.gaps.gap_notes import is_scheduler_known
+from gxsim.analysis.questions.drain.blockers import HOST_PATH, LOCAL_DATA, OUT_OF_MEMORY, TOLERATES_CORDON
+from gxsim.analysis.questions.drain.impacts import find_obstacle_impact
+from gxsim.analysis.questions.drain.node_removal import (
     describe_drain_side_effect,
     find_severe_loss,
     judge_removal,
     list_drifted_nodes,
 )
-from gxsim.analysis.edits.rollout_result import RolloutInterruption, RolloutResult
-from gxsim.analysis.edits.rollout_tables import DriftedNodeRow
-from gxsim.analysis.gaps.gap_notes import is_scheduler_known
-from gxsim.analysis.outage.effects import Effect
-from gxsim.analysis.outage.impact import Impact, ImpactClass, object_ref
-from gxsim.analysis.outage.races import Outcome, RaceRow, combine_races
-from gxsim.analysis.remediation.causes import Preempted, RolloutDowntime
-from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.remediation.remedy import Remedy
-from gxsim.analysis.runs.preemption import Preemptor
-from gxsim.analysis.targets.severe_harm import SevereHarm, classify_severe_harm
 from gxsim.commands.changes.check.rules.manifest_rules import rejection_finding
 from gxsim.commands.changes.diff.rules.hooks import hook_findings, job_findings
 from gxsim.commands.changes.diff.rules.next_rollout import surge_findings

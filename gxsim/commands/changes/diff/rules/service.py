@@ -5,8 +5,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property
 
-from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.state.route_backends import (
+from gxsim.analysis.base.state.route_backends import (
     EXTERNAL_NAME,
     SERVICE,
     Services,
@@ -15,6 +14,7 @@ from gxsim.analysis.state.route_backends import (
     is_resolved,
     list_route_backends,
 )
+from gxsim.analysis.base.verdict import Verdict
 from gxsim.commands.changes.check.rules.route_rules import (
     broken_route_finding,
     find_manual_endpoints,

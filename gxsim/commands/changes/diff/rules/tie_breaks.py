@@ -10,7 +10,7 @@ from math import ceil
 
 import numpy as np
 
-from gxsim.analysis.runs.work_budget import WORK_PER_DISPLACED_POD, WorkBudget
+from gxsim.analysis.base.runs.work_budget import WORK_PER_DISPLACED_POD, WorkBudget
 from gxsim.commands.changes.review.base.change import ReviewedChange, simulate_change
 from gxsim.commands.changes.review.base.next_pod import FreeSlots, NodeFilter, combine_filters
 from gxsim.commands.changes.review.findings import ERROR, WARNING, Finding, Key

@@ -10,7 +10,8 @@ from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
 from typing import Any
 
-from gxsim.analysis.edits.unread_fields import (
+from gxsim.analysis.fit.placement.later_pods import find_autoscaled_workloads
+from gxsim.analysis.fixes.edits.unread_fields import (
     MOUNTS,
     NETWORK_HANDLERS,
     PROBE_HANDLERS,
@@ -18,10 +19,13 @@ from gxsim.analysis.edits.unread_fields import (
     edited_unread_fields,
     is_ordinary_field,
 )
-from gxsim.analysis.edits.unsimulated_edits import UnsimulatedParts, edits_only_metadata, list_unread_resource_fields
-from gxsim.analysis.gaps.assumed_cluster import STORAGE_CLASS
+from gxsim.analysis.fixes.edits.unsimulated_edits import (
+    UnsimulatedParts,
+    edits_only_metadata,
+    list_unread_resource_fields,
+)
+from gxsim.analysis.inputs.gaps.assumed_cluster import STORAGE_CLASS
 from gxsim.analysis.inputs.input_summary import collect_notes
-from gxsim.analysis.placement.later_pods import find_autoscaled_workloads
 from gxsim.commands.changes.check.rules.reference_rules import PRIORITY
 from gxsim.commands.changes.diff.rules.hooks import find_missing_hook_pvcs, find_queue_of_resized_job
 from gxsim.commands.changes.diff.rules.requests import node_selection

@@ -5,14 +5,14 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.edits.rollout_tables import UnreadyRolloutRow
-from gxsim.analysis.placement.admission_denials import describe_required_resources
-from gxsim.analysis.remediation.causes import ExceedsMemory, Preempted, Unschedulable, is_quota_full
-from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.remediation.remedy import Remedy
-from gxsim.analysis.remediation.rollout_settings import propose_for_multi_attach
-from gxsim.analysis.remediation.unready_pods import propose_for_broken_components
-from gxsim.analysis.targets.severe_harm import SevereHarm
+from gxsim.analysis.failures.targets.severe_harm import SevereHarm
+from gxsim.analysis.fit.placement.admission_denials import describe_required_resources
+from gxsim.analysis.fixes.edits.rollout_tables import UnreadyRolloutRow
+from gxsim.analysis.fixes.remediation.causes import ExceedsMemory, Preempted, Unschedulable, is_quota_full
+from gxsim.analysis.fixes.remediation.proposal import Proposal
+from gxsim.analysis.fixes.remediation.remedy import Remedy
+from gxsim.analysis.fixes.remediation.rollout_settings import propose_for_multi_attach
+from gxsim.analysis.fixes.remediation.unready_pods import propose_for_broken_components
 from gxsim.commands.changes.diff.rules.workload import WorkloadChange
 from gxsim.commands.changes.review.base.change import ClusterView, ReviewedChange
 from gxsim.commands.changes.review.base.next_pod import (

@@ -5,15 +5,15 @@ from dataclasses import replace
 from math import inf
 from typing import Any
 
-from gxsim.analysis.edits.keep_placement import roll_out_templates
-from gxsim.analysis.edits.rollouts import find_rollout_overloads
+from gxsim.analysis.base.runs.runner import SimulationStart
+from gxsim.analysis.fit.utilisation.meter import has_load
+from gxsim.analysis.fixes.edits.keep_placement import roll_out_templates
+from gxsim.analysis.fixes.edits.rollouts import find_rollout_overloads
+from gxsim.analysis.fixes.overlay.state_overlay import as_snapshot_case
+from gxsim.analysis.fixes.remediation.causes import RolloutDowntime
+from gxsim.analysis.fixes.remediation.proposal import Proposal
+from gxsim.analysis.fixes.remediation.remedy import Remedy
 from gxsim.analysis.inputs.rollout_run import ManifestRollout
-from gxsim.analysis.overlay.state_overlay import as_snapshot_case
-from gxsim.analysis.remediation.causes import RolloutDowntime
-from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.remediation.remedy import Remedy
-from gxsim.analysis.runs.runner import SimulationStart
-from gxsim.analysis.utilisation.meter import has_load
 from gxsim.commands.changes.review.base.change import ClusterView, ReviewedChange
 from gxsim.commands.changes.review.base.next_pod import rollout_bounds, stalls_on_volume, workload_size
 from gxsim.commands.changes.review.findings import ERROR, INFO, WARNING, FieldPath, Finding, Key, qualified_name

@@ -10,16 +10,16 @@ from dataclasses import dataclass, replace
 from functools import cache, cached_property
 from math import inf
 
+from gxsim.analysis.base.runs.failures import Failure
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.outage.effects import Effect
-from gxsim.analysis.outage.find_impacts import find_impacts
-from gxsim.analysis.outage.impact import Impact, is_route, object_ref
-from gxsim.analysis.outage.races import Outcome
-from gxsim.analysis.runs.failures import Failure
-from gxsim.analysis.targets.exceptions import RULE_FAILURES
-from gxsim.analysis.targets.judge import ANY_FAILURE_RULE, Judge, Status
-from gxsim.analysis.targets.root_causes import JudgedFailure
-from gxsim.analysis.targets.suite import Suite, Target
+from gxsim.analysis.failures.outage.effects import Effect
+from gxsim.analysis.failures.outage.find_impacts import find_impacts
+from gxsim.analysis.failures.outage.impact import Impact, is_route, object_ref
+from gxsim.analysis.failures.outage.races import Outcome
+from gxsim.analysis.failures.targets.exceptions import RULE_FAILURES
+from gxsim.analysis.failures.targets.judge import ANY_FAILURE_RULE, Judge, Status
+from gxsim.analysis.failures.targets.root_causes import JudgedFailure
+from gxsim.analysis.failures.targets.suite import Suite, Target
 from gxsim.commands.changes.diff.rules.edit_reach import EditReach, has_same_evaluator_input
 from gxsim.commands.changes.diff.rules.failure_domains import ChangeScope
 from gxsim.commands.changes.diff.rules.removal import RECREATED

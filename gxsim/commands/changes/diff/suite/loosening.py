@@ -12,11 +12,11 @@ from fnmatch import fnmatchcase
 from operator import gt, lt, ne
 from typing import Any, NamedTuple
 
-from gxsim.analysis.outage.impact import ImpactClass
-from gxsim.analysis.outage.impact_classes import ImpactClassifier
-from gxsim.analysis.targets.applications import is_comparable
-from gxsim.analysis.targets.judge import Judge
-from gxsim.analysis.targets.suite import Suite, Target
+from gxsim.analysis.failures.outage.impact import ImpactClass
+from gxsim.analysis.failures.outage.impact_classes import ImpactClassifier
+from gxsim.analysis.failures.targets.applications import is_comparable
+from gxsim.analysis.failures.targets.judge import Judge
+from gxsim.analysis.failures.targets.suite import Suite, Target
 from gxsim.commands.changes.review.base.change import ReviewedChange
 from gxsim.commands.changes.review.findings import LOOSER_SUITE, WARNING, FieldPath, Finding
 from gxsim.commands.changes.review.source.sides import ChangeInputs

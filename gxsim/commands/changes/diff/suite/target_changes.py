@@ -11,19 +11,19 @@ from dataclasses import replace
 from functools import cached_property
 from typing import Any, NamedTuple
 
+from gxsim.analysis.base.runs.failures import FailureKey
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.gaps.gap_notes import NOTE_REASONS
+from gxsim.analysis.failures.outage.comparison import Exemption, SweepImpacts, Tolerance, compare_sweeps
+from gxsim.analysis.failures.outage.effects import Effect
+from gxsim.analysis.failures.outage.failure_sweep import FailureSweep
+from gxsim.analysis.failures.outage.find_impacts import is_race
+from gxsim.analysis.failures.outage.impact import Impact, is_route
+from gxsim.analysis.failures.targets.judge import Judgement, Status
+from gxsim.analysis.failures.targets.luck import MIN_REDUNDANT, Luck
+from gxsim.analysis.failures.targets.suite import Suite
+from gxsim.analysis.fit.placement.place import Placed
+from gxsim.analysis.inputs.gaps.gap_notes import NOTE_REASONS
 from gxsim.analysis.inputs.rollout import roll_out
-from gxsim.analysis.outage.comparison import Exemption, SweepImpacts, Tolerance, compare_sweeps
-from gxsim.analysis.outage.effects import Effect
-from gxsim.analysis.outage.failure_sweep import FailureSweep
-from gxsim.analysis.outage.find_impacts import is_race
-from gxsim.analysis.outage.impact import Impact, is_route
-from gxsim.analysis.placement.place import Placed
-from gxsim.analysis.runs.failures import FailureKey
-from gxsim.analysis.targets.judge import Judgement, Status
-from gxsim.analysis.targets.luck import MIN_REDUNDANT, Luck
-from gxsim.analysis.targets.suite import Suite
 from gxsim.commands.changes.review.base.change import ClusterView
 from gxsim.commands.changes.review.base.failure_causes import NODE_TIMING_TOLERANCE_S
 from gxsim.commands.changes.review.findings import (

@@ -10,28 +10,28 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
+from gxsim.analysis.base.runs.failures import Failure, FailureKey, failures_by_key
+from gxsim.analysis.base.runs.parallel import Nodes
+from gxsim.analysis.base.runs.runner import SimulationStart
 from gxsim.analysis.capacity.sizing.sizer import size_for_node_failure
-from gxsim.analysis.edits.keep_placement import place_sides, roll_out_templates
-from gxsim.analysis.edits.rollout_result import RolloutResult
-from gxsim.analysis.edits.rollouts import build_still_waiting_rows, summarise_rollout
+from gxsim.analysis.failures.outage.failure_sweep import FailureSweep
+from gxsim.analysis.failures.outage.impact_classes import ImpactClassifier
+from gxsim.analysis.failures.targets.applications import Applications
+from gxsim.analysis.failures.targets.importance import Importance
 from gxsim.analysis.fit.checker import FitChecker
 from gxsim.analysis.fit.outcomes import Rescheduling
-from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
-from gxsim.analysis.outage.failure_sweep import FailureSweep
-from gxsim.analysis.outage.impact_classes import ImpactClassifier
-from gxsim.analysis.overlay.state_overlay import as_snapshot_case
-from gxsim.analysis.placement.job_fit import build_hook_owner
-from gxsim.analysis.placement.place import Placed
-from gxsim.analysis.remediation.causes import Cause, Unschedulable, is_quota_full, lacks_node
-from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.remediation.remedy import Remedy
-from gxsim.analysis.remediation.replica_trials import WantedReplicas
-from gxsim.analysis.remediation.unblock import SharedUnblocker, Unblocker, WorkloadUnblocker
-from gxsim.analysis.runs.failures import Failure, FailureKey, failures_by_key
-from gxsim.analysis.runs.parallel import Nodes
-from gxsim.analysis.runs.runner import SimulationStart
-from gxsim.analysis.targets.applications import Applications
-from gxsim.analysis.targets.importance import Importance
+from gxsim.analysis.fit.placement.job_fit import build_hook_owner
+from gxsim.analysis.fit.placement.place import Placed
+from gxsim.analysis.fixes.edits.keep_placement import place_sides, roll_out_templates
+from gxsim.analysis.fixes.edits.rollout_result import RolloutResult
+from gxsim.analysis.fixes.edits.rollouts import build_still_waiting_rows, summarise_rollout
+from gxsim.analysis.fixes.overlay.state_overlay import as_snapshot_case
+from gxsim.analysis.fixes.remediation.causes import Cause, Unschedulable, is_quota_full, lacks_node
+from gxsim.analysis.fixes.remediation.proposal import Proposal
+from gxsim.analysis.fixes.remediation.remedy import Remedy
+from gxsim.analysis.fixes.remediation.replica_trials import WantedReplicas
+from gxsim.analysis.fixes.remediation.unblock import SharedUnblocker, Unblocker, WorkloadUnblocker
+from gxsim.analysis.inputs.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.commands.changes.review.base.edits import ObjectEdit, ObjectEdits
 from gxsim.commands.changes.review.base.failure_causes import measure_causes
 from gxsim.commands.changes.review.base.selectable_pods import SelectablePods

@@ -4,10 +4,10 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from math import inf
 from typing import Any, NamedTuple
 
-from gxsim.analysis.outage.damage import Damage
-from gxsim.analysis.outage.simulated_failure import SimulatedFailure
-from gxsim.analysis.remediation.causes import Cause, find_outage_cause
-from gxsim.analysis.runs.failures import BEGIN_S, Failure, FailureKind
+from gxsim.analysis.base.runs.failures import BEGIN_S, Failure, FailureKind
+from gxsim.analysis.failures.outage.damage import Damage
+from gxsim.analysis.failures.outage.simulated_failure import SimulatedFailure
+from gxsim.analysis.fixes.remediation.causes import Cause, find_outage_cause
 from gxsim.commands.changes.review.findings import Key
 from gxsim.kube.state import NO_OWNER, pod_top_owner
 from gxsim.simulation.dependencies.graph import Vertex, group_vertex

@@ -7,26 +7,26 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any, cast
 
-from gxsim.analysis.outage.damage import Damage
-from gxsim.analysis.outage.failure_sweep import FailureSweep
-from gxsim.analysis.placement.job_fit import count_parallel_pods
-from gxsim.analysis.placement.later_pods import find_autoscaled_workloads
-from gxsim.analysis.placement.place import Placed, place_case
-from gxsim.analysis.placement.required_quotas import find_rejected_workloads
-from gxsim.analysis.placement.restarts import RestartChecks, check_restarts
-from gxsim.analysis.rbac.authorizer import Grant, load_permissions
-from gxsim.analysis.rbac.escalation import EscalationGraph
-from gxsim.analysis.rbac.pod_groups import SYSTEM_LABELS, SYSTEM_NAMESPACE, WorkloadPods, group_pods
-from gxsim.analysis.rbac.pod_security import FailedCheck, failures_by_workload
-from gxsim.analysis.rbac.privileges import is_openshift_grant, is_shipped, makes_account_admin
-from gxsim.analysis.remediation.unblock import SharedUnblocker
-from gxsim.analysis.runs.failures import Failure, node_failures
-from gxsim.analysis.runs.work_budget import SWEEP_WORK, WorkBudget
-from gxsim.analysis.state.possible_users import PossibleUsers
-from gxsim.analysis.state.reported_trouble import find_current_reports
-from gxsim.analysis.state.service_status import ServiceStatus, find_service_statuses
-from gxsim.analysis.targets.judge import Judge
-from gxsim.analysis.targets.suite import Suite
+from gxsim.analysis.base.runs.failures import Failure, node_failures
+from gxsim.analysis.base.runs.work_budget import SWEEP_WORK, WorkBudget
+from gxsim.analysis.base.state.possible_users import PossibleUsers
+from gxsim.analysis.base.state.reported_trouble import find_current_reports
+from gxsim.analysis.base.state.service_status import ServiceStatus, find_service_statuses
+from gxsim.analysis.failures.outage.damage import Damage
+from gxsim.analysis.failures.outage.failure_sweep import FailureSweep
+from gxsim.analysis.failures.targets.judge import Judge
+from gxsim.analysis.failures.targets.suite import Suite
+from gxsim.analysis.fit.placement.job_fit import count_parallel_pods
+from gxsim.analysis.fit.placement.later_pods import find_autoscaled_workloads
+from gxsim.analysis.fit.placement.place import Placed, place_case
+from gxsim.analysis.fit.placement.required_quotas import find_rejected_workloads
+from gxsim.analysis.fit.placement.restarts import RestartChecks, check_restarts
+from gxsim.analysis.fixes.remediation.unblock import SharedUnblocker
+from gxsim.analysis.inputs.rbac.authorizer import Grant, load_permissions
+from gxsim.analysis.inputs.rbac.escalation import EscalationGraph
+from gxsim.analysis.inputs.rbac.pod_groups import SYSTEM_LABELS, SYSTEM_NAMESPACE, WorkloadPods, group_pods
+from gxsim.analysis.inputs.rbac.pod_security import FailedCheck, failures_by_workload
+from gxsim.analysis.inputs.rbac.privileges import is_openshift_grant, is_shipped, makes_account_admin
 from gxsim.commands.changes.review.base.change import ClusterView
 from gxsim.commands.changes.review.file_line import NOWHERE, FileLine
 from gxsim.commands.changes.review.findings import Finding, Key

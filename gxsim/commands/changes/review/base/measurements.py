@@ -3,10 +3,10 @@
 from collections.abc import Iterator
 
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.edits.replica_growth import ReplicaCap, describe_raising_maximum
-from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
-from gxsim.analysis.placement.later_pods import WorkloadPeak, find_autoscaled_workloads
-from gxsim.analysis.placement.peak_fit import PeakFitter
+from gxsim.analysis.fit.placement.later_pods import WorkloadPeak, find_autoscaled_workloads
+from gxsim.analysis.fit.placement.peak_fit import PeakFitter
+from gxsim.analysis.fixes.edits.replica_growth import ReplicaCap, describe_raising_maximum
+from gxsim.analysis.inputs.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.commands.changes.review.base.change import ClusterView
 from gxsim.commands.changes.review.findings import ERROR, WARNING, Finding, Key, qualified_name
 from gxsim.kube.controllers.hpa.steady_state import find_steady_states

@@ -7,13 +7,13 @@ from functools import cached_property
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
-from gxsim.analysis.placement.blocker_labels import describe_blockers
-from gxsim.analysis.placement.rollout_bounds import find_rollout_bounds
-from gxsim.analysis.remediation.causes import Unschedulable
-from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.remediation.rollout_settings import offer_strategy
-from gxsim.analysis.remediation.unblock import mark_first_step
+from gxsim.analysis.fit.placement.blocker_labels import describe_blockers
+from gxsim.analysis.fit.placement.rollout_bounds import find_rollout_bounds
+from gxsim.analysis.fixes.remediation.causes import Unschedulable
+from gxsim.analysis.fixes.remediation.proposal import Proposal
+from gxsim.analysis.fixes.remediation.rollout_settings import offer_strategy
+from gxsim.analysis.fixes.remediation.unblock import mark_first_step
+from gxsim.analysis.inputs.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.commands.changes.review.base.change import ClusterView
 from gxsim.commands.changes.review.findings import Key
 from gxsim.kube.controllers.admission.admission import Admission, AdmissionError

@@ -4,11 +4,11 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.remediation.causes import BlockingPdb
-from gxsim.analysis.remediation.drain_remedies import pdb_remedy
-from gxsim.analysis.remediation.overlapping_pdbs import choose_pdb_to_keep, propose_single_pdb
-from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.remediation.propose import propose_narrower_pdb
+from gxsim.analysis.fixes.remediation.causes import BlockingPdb
+from gxsim.analysis.fixes.remediation.drain_remedies import pdb_remedy
+from gxsim.analysis.fixes.remediation.overlapping_pdbs import choose_pdb_to_keep, propose_single_pdb
+from gxsim.analysis.fixes.remediation.proposal import Proposal
+from gxsim.analysis.fixes.remediation.propose import propose_narrower_pdb
 from gxsim.commands.changes.review.base.change import ClusterView
 from gxsim.commands.changes.review.findings import Key, qualified_name
 from gxsim.kube.controllers.disruption.pdb import (

@@ -3,8 +3,8 @@
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 
-from gxsim.analysis.rbac.pod_groups import active_pods
-from gxsim.analysis.state.selector_index import LabelledObject, Namespaces, SelectorIndex
+from gxsim.analysis.base.state.selector_index import LabelledObject, Namespaces, SelectorIndex
+from gxsim.analysis.inputs.rbac.pod_groups import active_pods
 from gxsim.commands.changes.review.findings import Key
 from gxsim.kube.state import ClusterState
 from gxsim.loader.objects.pod_owners import HASH_LABEL, REVISION_LABEL

@@ -3,19 +3,19 @@
 from collections.abc import Iterable
 
 from gxsim.analysis.base.assumed_load import find_assumed_load
+from gxsim.analysis.base.runs.failures import FailureKind
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
-from gxsim.analysis.outage.damage import Damage
-from gxsim.analysis.outage.effects import Effect, FailedPod, Meaning, Overloaded
-from gxsim.analysis.outage.impact import Impact
-from gxsim.analysis.placement.required_quotas import find_failover_quotas
-from gxsim.analysis.remediation.causes import NodeOutOfMemory
-from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.remediation.remedy import Remedy
-from gxsim.analysis.remediation.unblock import propose_quota_limits
-from gxsim.analysis.runs.failures import FailureKind
-from gxsim.analysis.targets.judge import Judge, disruption_of
-from gxsim.analysis.targets.suite import Suite
+from gxsim.analysis.failures.outage.damage import Damage
+from gxsim.analysis.failures.outage.effects import Effect, FailedPod, Meaning, Overloaded
+from gxsim.analysis.failures.outage.impact import Impact
+from gxsim.analysis.failures.targets.judge import Judge, disruption_of
+from gxsim.analysis.failures.targets.suite import Suite
+from gxsim.analysis.fit.placement.required_quotas import find_failover_quotas
+from gxsim.analysis.fixes.remediation.causes import NodeOutOfMemory
+from gxsim.analysis.fixes.remediation.proposal import Proposal
+from gxsim.analysis.fixes.remediation.remedy import Remedy
+from gxsim.analysis.fixes.remediation.unblock import propose_quota_limits
+from gxsim.analysis.inputs.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.commands.changes.review.base.change import ClusterView
 from gxsim.commands.changes.review.base.measurements import describe_cap_fix, find_load_caps
 from gxsim.commands.changes.review.findings import WARNING, Finding

@@ -2,10 +2,10 @@
 
 from dataclasses import replace
 
-from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.targets.judge import Judge
-from gxsim.analysis.targets.mechanisms import Mechanism, MechanismFinder, find_protected_workload
-from gxsim.analysis.targets.risk_records import list_keys
+from gxsim.analysis.failures.targets.judge import Judge
+from gxsim.analysis.failures.targets.mechanisms import Mechanism, MechanismFinder, find_protected_workload
+from gxsim.analysis.failures.targets.risk_records import list_keys
+from gxsim.analysis.fixes.remediation.proposal import Proposal
 from gxsim.commands.changes.review.finding_stakes import CAPACITY_RULE, DRAIN_RULE, find_subject, weigh_finding
 from gxsim.commands.changes.review.findings import CATALOGUE, CLUSTER, ERROR, Finding
 from gxsim.model.base.object_ref import ObjectRef

@@ -5,8 +5,8 @@ from collections.abc import Iterable, Iterator
 from typing import Any
 
 from gxsim.analysis.base.fix_table import Fix
-from gxsim.analysis.targets.exceptions import EXPIRED, UNUSED, ExceptionRow
-from gxsim.analysis.targets.suite import Suite
+from gxsim.analysis.failures.targets.exceptions import EXPIRED, UNUSED, ExceptionRow
+from gxsim.analysis.failures.targets.suite import Suite
 from gxsim.commands.changes.review.findings import (
     ACCEPTED,
     ERROR,

@@ -6,7 +6,7 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-from gxsim.analysis.overlay.rebuild import build_edited_cluster
+from gxsim.analysis.fixes.overlay.rebuild import build_edited_cluster
 from gxsim.commands.changes.review.findings import Key, parse_key, qualified_name
 from gxsim.kube.apiserver.kinds import lookup_kind
 from gxsim.kube.apiserver.merge import LAST_APPLIED, last_applied, three_way_merge

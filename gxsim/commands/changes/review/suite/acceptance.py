@@ -5,21 +5,21 @@ from dataclasses import replace
 from functools import cached_property
 
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.gaps.accepted_gaps import AcceptedGaps
-from gxsim.analysis.inputs.input_summary import InputSummary
-from gxsim.analysis.targets.assessment import Assessment
-from gxsim.analysis.targets.exceptions import RULE_FAILURES, ExceptionRow, ExceptionTracker
-from gxsim.analysis.targets.judge import Judge, Judgement, can_be_accepted
-from gxsim.analysis.targets.proposals import (
+from gxsim.analysis.failures.targets.assessment import Assessment
+from gxsim.analysis.failures.targets.exceptions import RULE_FAILURES, ExceptionRow, ExceptionTracker
+from gxsim.analysis.failures.targets.judge import Judge, Judgement, can_be_accepted
+from gxsim.analysis.failures.targets.proposals import (
     INTENDED,
     OpenFinding,
     explain_cause,
     list_acceptable_gaps,
     propose_exceptions,
 )
-from gxsim.analysis.targets.root_causes import JudgedFailure
-from gxsim.analysis.targets.suite import Suite
-from gxsim.analysis.targets.unseen import NO_ENDPOINT, find_absent_backends
+from gxsim.analysis.failures.targets.root_causes import JudgedFailure
+from gxsim.analysis.failures.targets.suite import Suite
+from gxsim.analysis.failures.targets.unseen import NO_ENDPOINT, find_absent_backends
+from gxsim.analysis.inputs.gaps.accepted_gaps import AcceptedGaps
+from gxsim.analysis.inputs.input_summary import InputSummary
 from gxsim.commands.changes.review.base.change import ClusterView
 from gxsim.commands.changes.review.findings import ACCEPTED, ERROR, EXPECTATION, INFO, Finding, TargetMiss
 from gxsim.model.base.notes import Gap

@@ -6,24 +6,24 @@ from fnmatch import fnmatchcase
 from functools import cached_property, partial
 from typing import TYPE_CHECKING, NamedTuple
 
-from gxsim.analysis.drain.targets import judge_upgrade
-from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
-from gxsim.analysis.outage.effects import Effect, StoreLoss
-from gxsim.analysis.outage.find_impacts import is_race
-from gxsim.analysis.outage.impact import Impact, is_route, object_ref
-from gxsim.analysis.runs.failures import Failure, FailureKey
-from gxsim.analysis.runs.work_budget import WorkBudget
-from gxsim.analysis.state.service_status import find_unready_services
-from gxsim.analysis.targets.assessment import (
+from gxsim.analysis.base.runs.failures import Failure, FailureKey
+from gxsim.analysis.base.runs.work_budget import WorkBudget
+from gxsim.analysis.base.state.service_status import find_unready_services
+from gxsim.analysis.failures.outage.effects import Effect, StoreLoss
+from gxsim.analysis.failures.outage.find_impacts import is_race
+from gxsim.analysis.failures.outage.impact import Impact, is_route, object_ref
+from gxsim.analysis.failures.targets.assessment import (
     judge_damages,
     judge_disks,
     judge_orders,
     needs_run,
 )
-from gxsim.analysis.targets.judge import Judge, Judgement, Status
-from gxsim.analysis.targets.root_causes import JudgedFailure
-from gxsim.analysis.targets.scheduling_orders import compare_orders
-from gxsim.analysis.targets.suite import Target
+from gxsim.analysis.failures.targets.judge import Judge, Judgement, Status
+from gxsim.analysis.failures.targets.root_causes import JudgedFailure
+from gxsim.analysis.failures.targets.scheduling_orders import compare_orders
+from gxsim.analysis.failures.targets.suite import Target
+from gxsim.analysis.inputs.gaps.assumed_cluster import has_assumed_nodes
+from gxsim.analysis.questions.drain.targets import judge_upgrade
 from gxsim.commands.changes.review.base.change import ClusterView
 from gxsim.commands.changes.review.base.failure_causes import format_downtime
 from gxsim.commands.changes.review.findings import CLUSTER, Key
@@ -34,7 +34,7 @@ from gxsim.simulation.reasons import brief_text
 from gxsim.util.units import human_duration
 
 if TYPE_CHECKING:
-    from gxsim.analysis.latency.objectives import ObjectiveResult
+    from gxsim.analysis.questions.latency.objectives import ObjectiveResult
 
 
 class Observation(NamedTuple):

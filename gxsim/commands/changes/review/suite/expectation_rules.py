@@ -6,19 +6,19 @@ from dataclasses import replace
 from typing import Annotated
 
 from gxsim.analysis.base.assumed_load import find_assumed_load
+from gxsim.analysis.base.runs.failures import FailureKey
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.capacity.copies.requested_increment import median_pod
-from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
-from gxsim.analysis.outage.effects import Effect, Overloaded, Pauses
-from gxsim.analysis.outage.find_impacts import is_race
-from gxsim.analysis.outage.impact import Impact, is_route
-from gxsim.analysis.remediation.effect_remedies import propose_declaration
-from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.remediation.propose import propose_for_target
-from gxsim.analysis.runs.failures import FailureKey
-from gxsim.analysis.targets.exceptions import RULE_FAILURES
-from gxsim.analysis.targets.judge import Judge, Judgement, Status
-from gxsim.analysis.targets.suite import Suite, Target
+from gxsim.analysis.failures.outage.effects import Effect, Overloaded, Pauses
+from gxsim.analysis.failures.outage.find_impacts import is_race
+from gxsim.analysis.failures.outage.impact import Impact, is_route
+from gxsim.analysis.failures.targets.exceptions import RULE_FAILURES
+from gxsim.analysis.failures.targets.judge import Judge, Judgement, Status
+from gxsim.analysis.failures.targets.suite import Suite, Target
+from gxsim.analysis.fixes.remediation.effect_remedies import propose_declaration
+from gxsim.analysis.fixes.remediation.proposal import Proposal
+from gxsim.analysis.fixes.remediation.propose import propose_for_target
+from gxsim.analysis.inputs.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.commands.changes.review.base.change import ClusterView, ReviewedChange
 from gxsim.commands.changes.review.base.failure_causes import NODE_TIMING_TOLERANCE_S, get_causes
 from gxsim.commands.changes.review.findings import (
@@ -44,7 +44,7 @@ from gxsim.model.spec.suite import SERVICE_METRICS, UNAVAILABLE, Disruption, is_
 from gxsim.simulation.dependencies.graph import SERVICE, service_vertex
 from gxsim.util.sentences import Sentence
 from gxsim.util.units import human_duration
-lazy from gxsim.analysis.latency.objectives import ObjectiveResult
+lazy from gxsim.analysis.questions.latency.objectives import ObjectiveResult
 
 HOLDS, BROKEN, AS_BEFORE = "holds", "broken", "as before"
 NO_OBJECT, UNDECIDED = "no object", "undecided"

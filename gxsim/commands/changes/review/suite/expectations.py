@@ -6,10 +6,10 @@ from fnmatch import fnmatchcase
 from functools import cached_property
 
 from gxsim.analysis.capacity.copies.quality import PlacementQuality, measure_quality
+from gxsim.analysis.failures.targets.judge import Judge, Status
+from gxsim.analysis.fit.placement.increments import PodIncrement
+from gxsim.analysis.fit.placement.reserves import measure_reserves, name_reserve_object
 from gxsim.analysis.fit.sampling import MAX_NODE_SETS
-from gxsim.analysis.placement.increments import PodIncrement
-from gxsim.analysis.placement.reserves import measure_reserves, name_reserve_object
-from gxsim.analysis.targets.judge import Judge, Status
 from gxsim.commands.changes.review.base.change import ClusterView
 from gxsim.commands.changes.review.findings import CLUSTER, Key
 from gxsim.commands.changes.review.suite.downtimes import NO_OUTAGE, Downtimes, Observation
@@ -33,7 +33,7 @@ from gxsim.model.spec.suite import (
 from gxsim.simulation.dependencies.graph import service_vertex
 from gxsim.simulation.dependencies.quorum_stores import quorum_tolerance
 from gxsim.util.units import counted, listed
-lazy from gxsim.analysis.latency.objectives import ObjectiveMeter, ObjectiveResult
+lazy from gxsim.analysis.questions.latency.objectives import ObjectiveMeter, ObjectiveResult
 
 NamedObservation = tuple[str, Observation]
 

@@ -7,11 +7,11 @@ from functools import cache, partial
 from pathlib import Path
 
 from gxsim.analysis.base.change import Change
-from gxsim.analysis.edits.keep_placement import roll_out_change
-from gxsim.analysis.edits.revisions import Revision, apply_changes
+from gxsim.analysis.fit.placement.place import place_case
+from gxsim.analysis.fixes.edits.keep_placement import roll_out_change
+from gxsim.analysis.fixes.edits.revisions import Revision, apply_changes
 from gxsim.analysis.inputs.case import resolve_case
 from gxsim.analysis.inputs.load_options import LoadOptions
-from gxsim.analysis.placement.place import place_case
 from gxsim.commands.changes.review.source.sides import load_rendered_case
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.apply.storage_classes import assume_platform_classes

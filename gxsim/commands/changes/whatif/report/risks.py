@@ -7,16 +7,16 @@ from typing import NamedTuple
 
 from gxsim.analysis.base.fix_table import Label, list_fixes, select_fixes
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.outage.effects import Effect
-from gxsim.analysis.outage.impact import Impact
-from gxsim.analysis.outage.outages import CONTROL_PLANE
-from gxsim.analysis.outage.races import find_blocked_share, find_outage_share, find_pending_share
-from gxsim.analysis.targets.judge import Judge, Status
-from gxsim.analysis.targets.mechanisms import Mechanism, MechanismFinder, find_protected_workload, split_reason
-from gxsim.analysis.targets.risk_records import build_record, identify_fallout, list_keys
-from gxsim.analysis.targets.root_causes import Consequence
-from gxsim.analysis.targets.severe_harm import SevereHarm, classify_severe_harm
-from gxsim.analysis.targets.stakes import Urgency, weigh_impact
+from gxsim.analysis.failures.outage.effects import Effect
+from gxsim.analysis.failures.outage.impact import Impact
+from gxsim.analysis.failures.outage.outages import CONTROL_PLANE
+from gxsim.analysis.failures.outage.races import find_blocked_share, find_outage_share, find_pending_share
+from gxsim.analysis.failures.targets.judge import Judge, Status
+from gxsim.analysis.failures.targets.mechanisms import Mechanism, MechanismFinder, find_protected_workload, split_reason
+from gxsim.analysis.failures.targets.risk_records import build_record, identify_fallout, list_keys
+from gxsim.analysis.failures.targets.root_causes import Consequence
+from gxsim.analysis.failures.targets.severe_harm import SevereHarm, classify_severe_harm
+from gxsim.analysis.failures.targets.stakes import Urgency, weigh_impact
 from gxsim.commands.changes.diff.finding_order import FAILURE_RULES
 from gxsim.commands.changes.diff.report.cause_blocks import with_block_texts
 from gxsim.commands.changes.diff.result import DiffResult

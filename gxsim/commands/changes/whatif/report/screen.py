@@ -7,12 +7,12 @@ from dataclasses import replace
 
 from gxsim.analysis.base.fix_table import list_fixes, select_fixes
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.comparison.moves import PENDING_LABEL
-from gxsim.analysis.comparison.placement_diff import Difference, count_worst_pending
-from gxsim.analysis.edits.rollout_tables import UNREADY_ROLLOUTS
-from gxsim.analysis.outage.races import Outcome, RaceRow, race_objects, races_in_namespace
-from gxsim.analysis.outage.user_harms import has_modelled_outage
-from gxsim.analysis.targets.stakes import Urgency
+from gxsim.analysis.failures.outage.races import Outcome, RaceRow, race_objects, races_in_namespace
+from gxsim.analysis.failures.outage.user_harms import has_modelled_outage
+from gxsim.analysis.failures.targets.stakes import Urgency
+from gxsim.analysis.fixes.edits.rollout_tables import UNREADY_ROLLOUTS
+from gxsim.analysis.questions.comparison.moves import PENDING_LABEL
+from gxsim.analysis.questions.comparison.placement_diff import Difference, count_worst_pending
 from gxsim.commands.changes.diff.report.cause_blocks import CauseBlock, list_cause_blocks
 from gxsim.commands.changes.diff.result import DiffResult
 from gxsim.commands.changes.review.findings import ERROR, FINDINGS, NOT_READY, WARNING, Finding

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from gxsim.analysis.base.fix_table import list_fixes, select_fixes
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.outage import standard_failures as standard
+from gxsim.analysis.failures.outage import standard_failures as standard
 from gxsim.commands.failures.alerts.result import AlertConcern, Alerting, judge_failure
 from gxsim.model.base.notes import ABOUT_CONTROL_PLANE, ABOUT_NODE_FAILURE, ABOUT_OUTAGES, GapReason
 from gxsim.model.prometheus.alert_verdicts import FIRES, NEVER, UNKNOWN, VERDICTS, WITHOUT_NEED

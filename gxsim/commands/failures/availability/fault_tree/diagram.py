@@ -13,7 +13,7 @@ from numpy.typing import NDArray
 from oxidd.bcdd import BCDDFunction, BCDDManager
 from oxidd.util import DDMemoryError
 
-from gxsim.analysis.runs.parallel import map_runs
+from gxsim.analysis.base.runs.parallel import map_runs
 from gxsim.commands.failures.availability.fault_tree.part_states import PartStates, StateShares, compute_part_states
 from gxsim.commands.failures.availability.fault_tree.system import FALSE, TRUE, FailureEffect, FaultTree, Formula
 from gxsim.util.grouping import group_by

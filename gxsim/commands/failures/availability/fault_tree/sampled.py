@@ -9,7 +9,7 @@ from typing import Literal
 
 import numpy as np
 
-from gxsim.analysis.runs.parallel import map_failures
+from gxsim.analysis.base.runs.parallel import map_failures
 from gxsim.commands.failures.availability.fault_tree.histories import YEAR_S, Floats, SubjectTree, split_by_subject
 from gxsim.commands.failures.availability.fault_tree.importance_sampling import WeightedEstimate, estimate_by_importance
 from gxsim.commands.failures.availability.fault_tree.renewal import OutageCount, count_outages, failure_rate

@@ -3,9 +3,9 @@
 import math
 from collections.abc import Sequence
 
-from gxsim.analysis.drain.drain_plan import DrainPlan, DrainRow
-from gxsim.analysis.drain.upgrade_plan import UpgradePlan, UpgradeRow
-from gxsim.analysis.outage.impact import Impact
+from gxsim.analysis.failures.outage.impact import Impact
+from gxsim.analysis.questions.drain.drain_plan import DrainPlan, DrainRow
+from gxsim.analysis.questions.drain.upgrade_plan import UpgradePlan, UpgradeRow
 from gxsim.commands.failures.drain.report.drain_outages import affected_name
 from gxsim.model.base.notes import UNKNOWN
 from gxsim.report.charts.bar_rows import Bar, BarRow, Key, choose_time_unit, count_lines, draw_rows

@@ -4,22 +4,22 @@ import math
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from gxsim.analysis.drain.blockers import (
+from gxsim.analysis.failures.outage.effects import DrainOutage, UnselectedPods
+from gxsim.analysis.failures.outage.impact import Impact, is_route
+from gxsim.analysis.failures.targets.assessment import Assessment
+from gxsim.analysis.failures.targets.judge import Judge
+from gxsim.analysis.failures.targets.mechanisms import FailureSite, MechanismFinder
+from gxsim.analysis.questions.drain.blockers import (
     LOST_VOTER,
     NO_CAPACITY,
     PREEMPTED,
 )
-from gxsim.analysis.drain.downtime import API_SERVER
-from gxsim.analysis.drain.drain_plan import DrainPlan
-from gxsim.analysis.drain.evictions import NEVER, NOT_ON_UNCORDON, UNCORDON
-from gxsim.analysis.drain.fixes import DrainRecords, list_notable_impacts
-from gxsim.analysis.drain.impacts import TRAFFIC_KINDS
-from gxsim.analysis.drain.upgrade_plan import UpgradePlan
-from gxsim.analysis.outage.effects import DrainOutage, UnselectedPods
-from gxsim.analysis.outage.impact import Impact, is_route
-from gxsim.analysis.targets.assessment import Assessment
-from gxsim.analysis.targets.judge import Judge
-from gxsim.analysis.targets.mechanisms import FailureSite, MechanismFinder
+from gxsim.analysis.questions.drain.downtime import API_SERVER
+from gxsim.analysis.questions.drain.drain_plan import DrainPlan
+from gxsim.analysis.questions.drain.evictions import NEVER, NOT_ON_UNCORDON, UNCORDON
+from gxsim.analysis.questions.drain.fixes import DrainRecords, list_notable_impacts
+from gxsim.analysis.questions.drain.impacts import TRAFFIC_KINDS
+from gxsim.analysis.questions.drain.upgrade_plan import UpgradePlan
 from gxsim.kube.state import pod_workload_key
 from gxsim.report.common.risk import Risk
 from gxsim.report.failures.event_risks import EventRisks

@@ -7,15 +7,15 @@ from functools import partial
 from typing import NamedTuple
 
 from gxsim.analysis.base.fix_table import Fix
-from gxsim.analysis.drain.drain_plan import DrainRow
-from gxsim.analysis.drain.upgrade_plan import UpgradePlan, UpgradeRow
-from gxsim.analysis.outage.find_impacts import is_race
-from gxsim.analysis.outage.impact import Impact
-from gxsim.analysis.targets.applications import Application
-from gxsim.analysis.targets.assessment import Assessment
-from gxsim.analysis.targets.judge import Judgement
-from gxsim.analysis.targets.root_causes import Harm, RootCause
-from gxsim.analysis.targets.stakes import weigh_impact
+from gxsim.analysis.failures.outage.find_impacts import is_race
+from gxsim.analysis.failures.outage.impact import Impact
+from gxsim.analysis.failures.targets.applications import Application
+from gxsim.analysis.failures.targets.assessment import Assessment
+from gxsim.analysis.failures.targets.judge import Judgement
+from gxsim.analysis.failures.targets.root_causes import Harm, RootCause
+from gxsim.analysis.failures.targets.stakes import weigh_impact
+from gxsim.analysis.questions.drain.drain_plan import DrainRow
+from gxsim.analysis.questions.drain.upgrade_plan import UpgradePlan, UpgradeRow
 from gxsim.commands.failures.drain.report.drain_outages import DrainWording, Plan, describe_safeguards
 from gxsim.commands.failures.drain.report.screen import drain_answer, upgrade_answer
 from gxsim.model.base.object_ref import CLUSTER

@@ -9,15 +9,15 @@ from typing import Any
 from gxsim.analysis.base.fix_table import list_fixes
 from gxsim.analysis.base.short_node_names import find_short_names
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.drain.blockers import NO_API_SERVER, NODE_DOWN, PREEMPTED
-from gxsim.analysis.drain.drain_plan import DrainPlan
-from gxsim.analysis.drain.ranges import max_duration_s
-from gxsim.analysis.drain.upgrade_plan import NOT_READY, UpgradePlan, UpgradeRow
-from gxsim.analysis.outage.impact import worst_verdict
-from gxsim.analysis.outage.races import find_blocked_share, races_in_namespace
-from gxsim.analysis.targets.judge import Judge
-from gxsim.analysis.targets.severe_harm import SevereHarm
-from gxsim.analysis.targets.stakes import Urgency
+from gxsim.analysis.failures.outage.impact import worst_verdict
+from gxsim.analysis.failures.outage.races import find_blocked_share, races_in_namespace
+from gxsim.analysis.failures.targets.judge import Judge
+from gxsim.analysis.failures.targets.severe_harm import SevereHarm
+from gxsim.analysis.failures.targets.stakes import Urgency
+from gxsim.analysis.questions.drain.blockers import NO_API_SERVER, NODE_DOWN, PREEMPTED
+from gxsim.analysis.questions.drain.drain_plan import DrainPlan
+from gxsim.analysis.questions.drain.ranges import max_duration_s
+from gxsim.analysis.questions.drain.upgrade_plan import NOT_READY, UpgradePlan, UpgradeRow
 from gxsim.commands.failures.drain.report.drain_outages import (
     WHILE_BLOCKED,
     DrainRisks,

@@ -4,12 +4,12 @@ import math
 from collections import defaultdict
 from collections.abc import Iterator
 
-from gxsim.analysis.drain.blockers import OBSTACLES
-from gxsim.analysis.drain.downtime import DowntimeRange
-from gxsim.analysis.drain.drain_plan import DrainPlan, DrainRow
-from gxsim.analysis.drain.evictions import NEW_NODE, NOT_READY, EvictionRow
-from gxsim.analysis.drain.outages import QUORUMS, SERVICES_AWAY
-from gxsim.analysis.drain.upgrade_plan import UpgradePlan, UpgradeRow
+from gxsim.analysis.questions.drain.blockers import OBSTACLES
+from gxsim.analysis.questions.drain.downtime import DowntimeRange
+from gxsim.analysis.questions.drain.drain_plan import DrainPlan, DrainRow
+from gxsim.analysis.questions.drain.evictions import NEW_NODE, NOT_READY, EvictionRow
+from gxsim.analysis.questions.drain.outages import QUORUMS, SERVICES_AWAY
+from gxsim.analysis.questions.drain.upgrade_plan import UpgradePlan, UpgradeRow
 from gxsim.commands.failures.drain.report.drain_outages import UNTIL, Plan
 from gxsim.report.common.ranges import grid_of_ranges
 from gxsim.report.text.formatting import listed, time_range

@@ -5,10 +5,10 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.outage.effects import Effect
-from gxsim.analysis.outage.impact import HOST, Impact
-from gxsim.analysis.scenario.result import Result
-from gxsim.analysis.targets.importance import Importance
+from gxsim.analysis.failures.outage.effects import Effect
+from gxsim.analysis.failures.outage.impact import HOST, Impact
+from gxsim.analysis.failures.targets.importance import Importance
+from gxsim.analysis.questions.scenario.result import Result
 from gxsim.commands.failures.lose.result import LossAnswer
 from gxsim.kube.state.selection import workloads_without_service
 from gxsim.model.base.object_ref import ObjectRef

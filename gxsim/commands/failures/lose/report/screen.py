@@ -7,11 +7,11 @@ from itertools import islice, pairwise
 
 from gxsim.analysis.base.fix_table import Fix, Label, list_fixes
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.outage.cluster_dns import find_kept_dns
-from gxsim.analysis.outage.effects import Effect, Pauses, StoreLoss
-from gxsim.analysis.outage.impact import Impact, is_route, worst_verdict
-from gxsim.analysis.outage.quorum_loss import KeptQuorum, find_kept_quorums
-from gxsim.analysis.targets.mechanisms import MechanismFinder
+from gxsim.analysis.failures.outage.cluster_dns import find_kept_dns
+from gxsim.analysis.failures.outage.effects import Effect, Pauses, StoreLoss
+from gxsim.analysis.failures.outage.impact import Impact, is_route, worst_verdict
+from gxsim.analysis.failures.outage.quorum_loss import KeptQuorum, find_kept_quorums
+from gxsim.analysis.failures.targets.mechanisms import MechanismFinder
 from gxsim.commands.failures.lose.fixes import LONGHORN_DISKS, LOST_VOTERS, find_loss_risks, list_lost_voters
 from gxsim.commands.failures.lose.immediate_impact import ImmediateImpact
 from gxsim.commands.failures.lose.report.table import ABOUT_LOSSES, LossWording, failed_place, until_the_end
@@ -65,7 +65,7 @@ from gxsim.simulation.reasons import brief_text
 from gxsim.simulation.results.ranges import DURATION
 from gxsim.util.sentences import Option, Sentence, gxsim_command, parse_command
 from gxsim.util.units import duration_argument, human_bytes, human_duration
-lazy from gxsim.analysis.comparison.moves import MOVES, MoveRow
+lazy from gxsim.analysis.questions.comparison.moves import MOVES, MoveRow
 lazy from gxsim.report.capacity.placement import moves_grids
 
 MAX_HEADLINE_LENGTH = 92  # one line after "OUTAGE"

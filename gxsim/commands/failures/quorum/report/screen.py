@@ -4,11 +4,11 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 
 from gxsim.analysis.base.fix_table import list_fixes, select_fixes
-from gxsim.analysis.outage.effects import CriticalDomain, Effect
-from gxsim.analysis.outage.impact import Impact
-from gxsim.analysis.outage.quorum_domains import Voters
-from gxsim.analysis.runs.failures import FailureKind
-from gxsim.analysis.scenario.quorum_tables import (
+from gxsim.analysis.base.runs.failures import FailureKind
+from gxsim.analysis.failures.outage.effects import CriticalDomain, Effect
+from gxsim.analysis.failures.outage.impact import Impact
+from gxsim.analysis.failures.outage.quorum_domains import Voters
+from gxsim.analysis.questions.scenario.quorum_tables import (
     CONSENSUS_GROUPS,
     QUORUM_DOMAINS,
     WORST_MOMENT,

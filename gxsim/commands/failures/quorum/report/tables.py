@@ -4,7 +4,7 @@ import math
 from collections.abc import Mapping
 from dataclasses import replace
 
-from gxsim.analysis.scenario.quorum_tables import (
+from gxsim.analysis.questions.scenario.quorum_tables import (
     CONSENSUS_GROUPS,
     FAILOVER,
     MODELLED,

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Iterable
 
-from gxsim.analysis.scenario.result import Result
+from gxsim.analysis.questions.scenario.result import Result
 from gxsim.report.text.formatting import duration, percent, time_of_day
 from gxsim.report.text.grid import Cell, Heading
 from gxsim.report.text.table_drawing import DrawnColumn

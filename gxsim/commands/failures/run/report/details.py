@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 
 from msgspec import structs
 
-from gxsim.analysis.scenario.result import Result
+from gxsim.analysis.questions.scenario.result import Result
 from gxsim.commands.failures.quorum.report.tables import groups_grid
 from gxsim.commands.failures.run.report.cells import NO_VALUE, time_cell, time_column
 from gxsim.commands.failures.run.report.expectations import expectations_grid

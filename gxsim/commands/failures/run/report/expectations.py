@@ -3,8 +3,8 @@
 from collections.abc import Iterator
 from fnmatch import fnmatchcase
 
-from gxsim.analysis.scenario.expectations import ExpectationResult
-from gxsim.analysis.scenario.result import Result
+from gxsim.analysis.questions.scenario.expectations import ExpectationResult
+from gxsim.analysis.questions.scenario.result import Result
 from gxsim.report.common.ranges import span
 from gxsim.report.text.formatting import counted, duration, listed
 from gxsim.report.text.grid import Cell, Grid, Heading, row

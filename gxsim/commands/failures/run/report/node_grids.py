@@ -3,8 +3,8 @@
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from gxsim.analysis.scenario.failure_headroom import HEADROOM, FailureHeadroomRow
-from gxsim.analysis.scenario.result import Result
+from gxsim.analysis.questions.scenario.failure_headroom import HEADROOM, FailureHeadroomRow
+from gxsim.analysis.questions.scenario.result import Result
 from gxsim.commands.failures.run.report.cells import NO_VALUE, percent_cell, time_cell, time_column
 from gxsim.kube.state import READY
 from gxsim.model.base.table import Table

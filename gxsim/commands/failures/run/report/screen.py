@@ -7,10 +7,10 @@ from dataclasses import replace
 from typing import Any
 
 from gxsim.analysis.base.fix_table import list_fixes
-from gxsim.analysis.outage.effects import Effect, StoreLoss
-from gxsim.analysis.outage.races import RACES
-from gxsim.analysis.scenario.expectations import ExpectationResult
-from gxsim.analysis.scenario.result import Result
+from gxsim.analysis.failures.outage.effects import Effect, StoreLoss
+from gxsim.analysis.failures.outage.races import RACES
+from gxsim.analysis.questions.scenario.expectations import ExpectationResult
+from gxsim.analysis.questions.scenario.result import Result
 from gxsim.commands.failures.run.report.expectations import (
     describe_assumed_runs,
     describe_expectations,

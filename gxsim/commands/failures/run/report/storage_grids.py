@@ -7,7 +7,7 @@ from operator import attrgetter
 
 from msgspec import structs
 
-from gxsim.analysis.scenario.result import Result
+from gxsim.analysis.questions.scenario.result import Result
 from gxsim.commands.failures.run.report.cells import duration_cell, time_cell, time_column
 from gxsim.report.common.unknown import UNKNOWN_CELL
 from gxsim.report.text.formatting import duration, listed

@@ -5,14 +5,14 @@ from dataclasses import replace
 from functools import cached_property
 
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.outage.effects import Effect, OomKill
-from gxsim.analysis.outage.impact import LEADING_KINDS, Impact, is_route, worst_verdict
-from gxsim.analysis.outage.user_harms import HarmKind, UserHarm, list_entry_points
-from gxsim.analysis.scenario.result import Result
-from gxsim.analysis.scenario.side_effects import FAULT, REQUESTS
-from gxsim.analysis.targets.assessment import Assessment
-from gxsim.analysis.targets.judge import Judge
-from gxsim.analysis.targets.mechanisms import MechanismFinder
+from gxsim.analysis.failures.outage.effects import Effect, OomKill
+from gxsim.analysis.failures.outage.impact import LEADING_KINDS, Impact, is_route, worst_verdict
+from gxsim.analysis.failures.outage.user_harms import HarmKind, UserHarm, list_entry_points
+from gxsim.analysis.failures.targets.assessment import Assessment
+from gxsim.analysis.failures.targets.judge import Judge
+from gxsim.analysis.failures.targets.mechanisms import MechanismFinder
+from gxsim.analysis.questions.scenario.result import Result
+from gxsim.analysis.questions.scenario.side_effects import FAULT, REQUESTS
 from gxsim.commands.failures.run.fixes import MEASUREMENTS, RunRecords, list_notable_impacts
 from gxsim.kube.state import PENDING
 from gxsim.kube.state.degradation import BANDWIDTH, DELAY, LOSS, PARTITION

@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from enum import Enum
 
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.outage.damage import (
+from gxsim.analysis.failures.outage.damage import (
     ONE_NODE,
     REGIONS,
     TIMED_METHODS,
@@ -15,11 +15,11 @@ from gxsim.analysis.outage.damage import (
     Damage,
     EvaluationMethod,
 )
-from gxsim.analysis.outage.impact import Impact
-from gxsim.analysis.targets.assessment import Assessment, JudgedFailure
-from gxsim.analysis.targets.judge import Judge, Judgement, disruption_of
-from gxsim.analysis.targets.stakes import rank_applications, rank_failures
-from gxsim.analysis.targets.suite import Suite
+from gxsim.analysis.failures.outage.impact import Impact
+from gxsim.analysis.failures.targets.assessment import Assessment, JudgedFailure
+from gxsim.analysis.failures.targets.judge import Judge, Judgement, disruption_of
+from gxsim.analysis.failures.targets.stakes import rank_applications, rank_failures
+from gxsim.analysis.failures.targets.suite import Suite
 from gxsim.commands.failures.survive.result import Survival
 from gxsim.loader.scenario.targets import LABELS
 from gxsim.report.charts.short_labels import shorten_labels

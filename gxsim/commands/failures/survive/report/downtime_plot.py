@@ -10,12 +10,12 @@ from typing import NamedTuple
 from matplotlib.axes import Axes
 from matplotlib.collections import PolyCollection
 
-from gxsim.analysis.outage.effects import Effect
-from gxsim.analysis.targets.applications import ALL_USERS, DNS_APPLICATION, Application, ApplicationKind
-from gxsim.analysis.targets.assessment import ApplicationOutcome, Assessment
-from gxsim.analysis.targets.judge import Judgement, Status
-from gxsim.analysis.targets.root_causes import JudgedFailure
-from gxsim.analysis.targets.stakes import rank_applications
+from gxsim.analysis.failures.outage.effects import Effect
+from gxsim.analysis.failures.targets.applications import ALL_USERS, DNS_APPLICATION, Application, ApplicationKind
+from gxsim.analysis.failures.targets.assessment import ApplicationOutcome, Assessment
+from gxsim.analysis.failures.targets.judge import Judgement, Status
+from gxsim.analysis.failures.targets.root_causes import JudgedFailure
+from gxsim.analysis.failures.targets.stakes import rank_applications
 from gxsim.model.spec.suite import UNAVAILABLE, Disruption
 from gxsim.report.charts.bar_rows import Key
 from gxsim.report.charts.canvas import Canvas, get_colour

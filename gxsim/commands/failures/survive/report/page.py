@@ -6,18 +6,18 @@ from dataclasses import replace
 from pathlib import Path
 from typing import NamedTuple
 
-from gxsim.analysis.advice.patch_plan import WrittenFixes
-from gxsim.analysis.advice.plan_steps import NamedStep
 from gxsim.analysis.base.fix_table import Fix, list_fixes, select_fixes
-from gxsim.analysis.outage.effects import Effect
-from gxsim.analysis.outage.outages import API
-from gxsim.analysis.remediation.plan import TOLERATION_CAVEAT
-from gxsim.analysis.remediation.second_replica import STATELESS_CONDITION
-from gxsim.analysis.targets.applications import Application, ApplicationKind
-from gxsim.analysis.targets.assessment import ApplicationOutcome, Assessment
-from gxsim.analysis.targets.judge import Judgement
-from gxsim.analysis.targets.root_causes import rank_duration
-from gxsim.analysis.targets.stakes import rank_applications
+from gxsim.analysis.failures.outage.effects import Effect
+from gxsim.analysis.failures.outage.outages import API
+from gxsim.analysis.failures.targets.applications import Application, ApplicationKind
+from gxsim.analysis.failures.targets.assessment import ApplicationOutcome, Assessment
+from gxsim.analysis.failures.targets.judge import Judgement
+from gxsim.analysis.failures.targets.root_causes import rank_duration
+from gxsim.analysis.failures.targets.stakes import rank_applications
+from gxsim.analysis.fixes.advice.patch_plan import WrittenFixes
+from gxsim.analysis.fixes.advice.plan_steps import NamedStep
+from gxsim.analysis.fixes.remediation.plan import TOLERATION_CAVEAT
+from gxsim.analysis.fixes.remediation.second_replica import STATELESS_CONDITION
 from gxsim.commands.failures.survive.fixes import LUCK
 from gxsim.commands.failures.survive.report.cluster_map import map_context
 from gxsim.commands.failures.survive.report.screen import survive_answer

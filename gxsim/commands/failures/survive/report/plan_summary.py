@@ -4,8 +4,8 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from gxsim.analysis.advice.whole_plan import WholePlan
-from gxsim.analysis.remediation.plan import PatchPlan
+from gxsim.analysis.fixes.advice.whole_plan import WholePlan
+from gxsim.analysis.fixes.remediation.plan import PatchPlan
 from gxsim.report.common.answer import Answer, Detail, Essential
 from gxsim.report.common.block import Foot, NextStep
 from gxsim.report.common.changed import count_steps

@@ -2,9 +2,9 @@
 
 from dataclasses import replace
 
-from gxsim.analysis.targets.importance import FOUNDATION
-from gxsim.analysis.targets.root_causes import Harm
-from gxsim.analysis.targets.stakes import Stake, Urgency
+from gxsim.analysis.failures.targets.importance import FOUNDATION
+from gxsim.analysis.failures.targets.root_causes import Harm
+from gxsim.analysis.failures.targets.stakes import Stake, Urgency
 from gxsim.commands.failures.survive.fixes import ONLY_NODE, list_survival_risks
 from gxsim.commands.failures.survive.result import Survival
 from gxsim.commands.failures.survive.spot import SpotRisk, list_spot_risks

@@ -5,12 +5,12 @@ from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Seq
 from typing import NamedTuple
 
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.outage.impact import Impact
-from gxsim.analysis.targets.applications import Application
-from gxsim.analysis.targets.assessment import Assessment
-from gxsim.analysis.targets.judge import Status
-from gxsim.analysis.targets.root_causes import ROOT_CAUSES, Harm, RootCause
-from gxsim.analysis.targets.stakes import rank_causes
+from gxsim.analysis.failures.outage.impact import Impact
+from gxsim.analysis.failures.targets.applications import Application
+from gxsim.analysis.failures.targets.assessment import Assessment
+from gxsim.analysis.failures.targets.judge import Status
+from gxsim.analysis.failures.targets.root_causes import ROOT_CAUSES, Harm, RootCause
+from gxsim.analysis.failures.targets.stakes import rank_causes
 from gxsim.report.failures.applications import (
     application_columns,
     describe_doubt,

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 
-from gxsim.analysis.outage.ingress_paths import describe_blocked_ingress
+from gxsim.analysis.failures.outage.ingress_paths import describe_blocked_ingress
 from gxsim.commands.failures.survive.score import Score, ScoreRow, ServiceScoreRow, format_score
 from gxsim.report.text.formatting import listed
 from gxsim.report.text.grid import Cell, Grid

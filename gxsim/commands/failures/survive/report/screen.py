@@ -5,12 +5,13 @@ from collections.abc import Iterator, Sequence
 from itertools import islice
 from typing import Any
 
-from gxsim.analysis.advice.needs import list_undecided
 from gxsim.analysis.base.assumed_load import Assumption
 from gxsim.analysis.base.fix_table import Fix, Label, list_fixes
+from gxsim.analysis.base.runs.failures import FailureKind
 from gxsim.analysis.base.short_node_names import find_short_names
+from gxsim.analysis.base.state.service_status import ServiceStatus
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.outage.damage import (
+from gxsim.analysis.failures.outage.damage import (
     AREAS,
     DECLARED_DOMAINS,
     ONE_NODE,
@@ -20,17 +21,16 @@ from gxsim.analysis.outage.damage import (
     ZONES,
     EvaluationMethod,
 )
-from gxsim.analysis.outage.effects import CriticalDomain, Effect, Overloaded
-from gxsim.analysis.outage.impact import Impact
-from gxsim.analysis.runs.failures import FailureKind
-from gxsim.analysis.state.service_status import ServiceStatus
-from gxsim.analysis.targets.applications import without_users
-from gxsim.analysis.targets.assessment import APPLICATIONS, ApplicationOutcome
-from gxsim.analysis.targets.exceptions import EXCEPTIONS
-from gxsim.analysis.targets.importance import ImportanceClass
-from gxsim.analysis.targets.judge import Status
-from gxsim.analysis.targets.root_causes import ROOT_CAUSES, Harm
-from gxsim.analysis.targets.tiers import MAX_BLOCKS
+from gxsim.analysis.failures.outage.effects import CriticalDomain, Effect, Overloaded
+from gxsim.analysis.failures.outage.impact import Impact
+from gxsim.analysis.failures.targets.applications import without_users
+from gxsim.analysis.failures.targets.assessment import APPLICATIONS, ApplicationOutcome
+from gxsim.analysis.failures.targets.exceptions import EXCEPTIONS
+from gxsim.analysis.failures.targets.importance import ImportanceClass
+from gxsim.analysis.failures.targets.judge import Status
+from gxsim.analysis.failures.targets.root_causes import ROOT_CAUSES, Harm
+from gxsim.analysis.failures.targets.tiers import MAX_BLOCKS
+from gxsim.analysis.fixes.advice.needs import list_undecided
 from gxsim.commands.failures.survive.cause_groups import CAUSE_GROUPS
 from gxsim.commands.failures.survive.fixes import LUCK
 from gxsim.commands.failures.survive.report.drift import drift_caveats

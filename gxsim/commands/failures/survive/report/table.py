@@ -4,7 +4,7 @@ import math
 from collections.abc import Iterator, Sequence
 
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.outage.damage import (
+from gxsim.analysis.failures.outage.damage import (
     AREAS,
     FULL_PERCENT,
     ONE_NODE,
@@ -15,8 +15,8 @@ from gxsim.analysis.outage.damage import (
     Damage,
     EvaluationMethod,
 )
-from gxsim.analysis.outage.impact import Impact
-from gxsim.analysis.utilisation.meter import has_load
+from gxsim.analysis.failures.outage.impact import Impact
+from gxsim.analysis.fit.utilisation.meter import has_load
 from gxsim.commands.failures.lose.report.table import LossWording
 from gxsim.commands.failures.survive.report.root_causes import root_causes_grid
 from gxsim.commands.failures.survive.result import REGION, ZONE_LABELS, Survival, SurvivalRow

@@ -4,9 +4,9 @@ import math
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
-from gxsim.analysis.outage.user_harms import HarmKind
-from gxsim.analysis.targets.assessment import Assessment
+from gxsim.analysis.failures.outage.user_harms import HarmKind
+from gxsim.analysis.failures.targets.assessment import Assessment
+from gxsim.analysis.inputs.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.commands.failures.survive.result import Survival
 from gxsim.commands.failures.survive.user_outages import UserOutage, find_user_outages
 from gxsim.model.spec.suite import Disruption

@@ -5,13 +5,13 @@ from dataclasses import asdict, replace
 from pathlib import Path
 from typing import Any
 
-from gxsim.analysis.advice.patch_plan import WrittenFixes
-from gxsim.analysis.advice.plan_harm import TradeOff, describe_change
-from gxsim.analysis.advice.plan_steps import NamedStep
 from gxsim.analysis.base.change import format_options
 from gxsim.analysis.base.fix_table import Fix
-from gxsim.analysis.remediation.plan import Standing
-from gxsim.analysis.targets.exception_entries import exception_fields
+from gxsim.analysis.failures.targets.exception_entries import exception_fields
+from gxsim.analysis.fixes.advice.patch_plan import WrittenFixes
+from gxsim.analysis.fixes.advice.plan_harm import TradeOff, describe_change
+from gxsim.analysis.fixes.advice.plan_steps import NamedStep
+from gxsim.analysis.fixes.remediation.plan import Standing
 from gxsim.commands.failures.survive.report.plan_summary import with_plan_summary
 from gxsim.commands.failures.survive.report.risks import list_risks
 from gxsim.commands.failures.survive.result import Survival

@@ -6,9 +6,9 @@ from dataclasses import dataclass, replace
 from importlib import resources
 from pathlib import Path
 
+from gxsim.analysis.fit.placement.place import no_node_error, place_case
 from gxsim.analysis.inputs.case import resolve_case
 from gxsim.analysis.inputs.load_options import LoadOptions
-from gxsim.analysis.placement.place import no_node_error, place_case
 from gxsim.commands.inputs.init.report.scaffold_files import (
     MODEL,
     SCENARIO,

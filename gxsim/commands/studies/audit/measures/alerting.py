@@ -8,9 +8,15 @@ from functools import partial
 from typing import NamedTuple
 
 from gxsim.analysis.base.result import tables_by_name
-from gxsim.analysis.outage.standard_failures import DURATION_S, HORIZON_S, WARM_UP_S, standard_failures, standard_faults
-from gxsim.analysis.runs.runner import SimulationStart
-from gxsim.analysis.scenario.alert_runs import AlertRuns
+from gxsim.analysis.base.runs.runner import SimulationStart
+from gxsim.analysis.failures.outage.standard_failures import (
+    DURATION_S,
+    HORIZON_S,
+    WARM_UP_S,
+    standard_failures,
+    standard_faults,
+)
+from gxsim.analysis.questions.scenario.alert_runs import AlertRuns
 from gxsim.commands.studies.audit.measure import Measurement, MeasureSpec, not_measured
 from gxsim.commands.studies.audit.measures.monitoring import WITHOUT_RULES, find_alert_rule, read_monitoring
 from gxsim.commands.studies.audit.measures.selection import check_word

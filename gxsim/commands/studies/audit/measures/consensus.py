@@ -2,7 +2,7 @@
 
 from functools import partial
 
-from gxsim.analysis.scenario.quorum_tables import CONSENSUS_GROUPS, ConsensusGroupRow
+from gxsim.analysis.questions.scenario.quorum_tables import CONSENSUS_GROUPS, ConsensusGroupRow
 from gxsim.commands.failures.quorum.quorum import quorum
 from gxsim.commands.studies.audit.measure import Measurement, MeasureSpec, not_measured
 from gxsim.commands.studies.audit.quantities import DURATION, NUMBER

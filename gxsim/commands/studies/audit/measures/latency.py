@@ -13,8 +13,8 @@ from itertools import combinations
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.runs.runner import CompletedRun, RunSpec, simulate_failures
-from gxsim.analysis.scenario.request_model import complete_request_model
+from gxsim.analysis.base.runs.runner import CompletedRun, RunSpec, simulate_failures
+from gxsim.analysis.questions.scenario.request_model import complete_request_model
 from gxsim.commands.studies.audit.measure import Measurement, MeasureSpec, Range, is_assumed, not_measured
 from gxsim.commands.studies.audit.quantities import DURATION, format_number
 from gxsim.commands.studies.audit.source_lines import entry_lines, model_lines

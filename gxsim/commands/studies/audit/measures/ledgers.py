@@ -6,8 +6,8 @@ from functools import partial
 
 from numpy.typing import NDArray
 
-from gxsim.analysis.scenario.channels import build_channels
-from gxsim.analysis.scenario.data_plane import simulate_consensus
+from gxsim.analysis.questions.scenario.channels import build_channels
+from gxsim.analysis.questions.scenario.data_plane import simulate_consensus
 from gxsim.commands.studies.audit.measure import Measurement, MeasureSpec, is_assumed, not_measured
 from gxsim.commands.studies.audit.measures.latency import (
     BASELINE_S,

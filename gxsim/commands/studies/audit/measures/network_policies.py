@@ -6,10 +6,16 @@ from itertools import product
 
 import numpy as np
 
-from gxsim.analysis.connectivity.connection import ALLOWED, DENIED, evaluate_connection, lacks_policies, parse_ports
-from gxsim.analysis.connectivity.expected_connections import match_peers, pairs_by_verdict
-from gxsim.analysis.connectivity.open_ports import ConnectionEvaluator, combine_pods
-from gxsim.analysis.connectivity.peers import ConnectionPeer, ConnectionPeers
+from gxsim.analysis.inputs.connectivity.connection import (
+    ALLOWED,
+    DENIED,
+    evaluate_connection,
+    lacks_policies,
+    parse_ports,
+)
+from gxsim.analysis.inputs.connectivity.expected_connections import match_peers, pairs_by_verdict
+from gxsim.analysis.inputs.connectivity.open_ports import ConnectionEvaluator, combine_pods
+from gxsim.analysis.inputs.connectivity.peers import ConnectionPeer, ConnectionPeers
 from gxsim.commands.studies.audit.measure import Measurement, MeasureSpec, not_measured
 from gxsim.commands.studies.audit.measures.selection import match_patterns
 from gxsim.commands.studies.audit.quantities import NAMES, TRUTH

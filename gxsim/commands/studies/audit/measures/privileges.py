@@ -6,9 +6,9 @@ from fnmatch import fnmatchcase
 from functools import partial
 from typing import Any
 
-from gxsim.analysis.rbac.accounts import known_accounts
-from gxsim.analysis.rbac.authorizer import Grant
-from gxsim.analysis.rbac.privileges import makes_account_admin
+from gxsim.analysis.inputs.rbac.accounts import known_accounts
+from gxsim.analysis.inputs.rbac.authorizer import Grant
+from gxsim.analysis.inputs.rbac.privileges import makes_account_admin
 from gxsim.commands.changes.review.base.inspection import Inspection
 from gxsim.commands.studies.audit.measure import Measurement, MeasureSpec, not_measured
 from gxsim.commands.studies.audit.quantities import NAMES, NUMBER, TEXT, TRUTH

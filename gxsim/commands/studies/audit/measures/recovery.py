@@ -6,8 +6,8 @@ from dataclasses import replace
 from fnmatch import fnmatchcase
 from typing import NamedTuple
 
-from gxsim.analysis.scenario.expectations import ONGOING_AT_END
-from gxsim.analysis.scenario.result import Result
+from gxsim.analysis.questions.scenario.expectations import ONGOING_AT_END
+from gxsim.analysis.questions.scenario.result import Result
 from gxsim.commands.failures.availability.availability import YEAR_MINUTES, parts_below
 from gxsim.commands.failures.availability.fault_tree.cut_sets import round_for_ranking
 from gxsim.commands.failures.availability.fault_tree.exact import solve_each

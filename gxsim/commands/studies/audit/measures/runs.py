@@ -6,9 +6,9 @@ from dataclasses import replace
 from fnmatch import fnmatchcase
 from functools import partial
 
-from gxsim.analysis.scenario.expectations import ExpectationResult, evaluate_expectations
-from gxsim.analysis.scenario.result import Result
-from gxsim.analysis.scenario.simulate import simulate
+from gxsim.analysis.questions.scenario.expectations import ExpectationResult, evaluate_expectations
+from gxsim.analysis.questions.scenario.result import Result
+from gxsim.analysis.questions.scenario.simulate import simulate
 from gxsim.commands.studies.audit.measure import Measurement, MeasureSpec, is_assumed, not_measured
 from gxsim.commands.studies.audit.measures.selection import (
     BY_SCHEDULER,

@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 from itertools import product
 from typing import NamedTuple
 
-from gxsim.analysis.runs.failures import BEGIN_S
+from gxsim.analysis.base.runs.failures import BEGIN_S
 from gxsim.commands.studies.validate.backtest.node_changes import (
     BACK,
     BINDING_DELAY_S,

@@ -14,9 +14,9 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.outage.roles import role_keys
-from gxsim.analysis.runs.failures import BEGIN_S
-from gxsim.analysis.runs.runner import SimulationStart, create_simulation
+from gxsim.analysis.base.runs.failures import BEGIN_S
+from gxsim.analysis.base.runs.runner import SimulationStart, create_simulation
+from gxsim.analysis.failures.outage.roles import role_keys
 from gxsim.commands.studies.validate.backtest.node_changes import (
     AWAY,
     BACK,

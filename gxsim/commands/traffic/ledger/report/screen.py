@@ -8,10 +8,10 @@ from typing import NamedTuple
 from gxsim.analysis.base.assumed_load import Assumption
 from gxsim.analysis.base.fix_table import list_fixes, select_fixes
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.outage.effects import Effect, Elapsed, WriteLoad
-from gxsim.analysis.outage.impact import Impact, worst_verdict
-from gxsim.analysis.scenario.result import Result
-from gxsim.analysis.scenario.traffic_problems import format_rate
+from gxsim.analysis.failures.outage.effects import Effect, Elapsed, WriteLoad
+from gxsim.analysis.failures.outage.impact import Impact, worst_verdict
+from gxsim.analysis.questions.scenario.result import Result
+from gxsim.analysis.questions.scenario.traffic_problems import format_rate
 from gxsim.commands.traffic.ledger.fixes import CALIBRATION, find_channel_failure, find_projection, identify_impact
 from gxsim.commands.traffic.ledger.ledger import LedgerAnswer
 from gxsim.fabric.backlog import STALLED, Pause

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
 from gxsim.analysis.base.assumed_load import Assumption
-from gxsim.analysis.scenario.traffic_problems import format_rate
+from gxsim.analysis.questions.scenario.traffic_problems import format_rate
 from gxsim.model.base.table import Table
 from gxsim.model.spec.suite import ALL_PATHS, ANSWERED, Expectation
 from gxsim.report.charts.canvas import Canvas, get_colour

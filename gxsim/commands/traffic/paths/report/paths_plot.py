@@ -7,7 +7,7 @@ from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.scenario.traffic_problems import all_users, format_rate, step_name
+from gxsim.analysis.questions.scenario.traffic_problems import all_users, format_rate, step_name
 from gxsim.commands.traffic.paths.report.load_plot import PANEL_LINES, LoadCurve, plot_curves, read_curve
 from gxsim.commands.traffic.paths.simulate import PathsAnswer
 from gxsim.model.base.table import Table

@@ -4,7 +4,7 @@ import math
 from collections.abc import Iterator, Sequence
 
 from gxsim.analysis.base.fix_table import Fix, select_fixes
-from gxsim.analysis.scenario.traffic_problems import Tables, format_rate, step_name
+from gxsim.analysis.questions.scenario.traffic_problems import Tables, format_rate, step_name
 from gxsim.commands.traffic.paths.fixes import LOCAL_POLICY
 from gxsim.commands.traffic.paths.local_routing import LOCAL_ROUTING, LOCAL_SERVICES, LocalRoutingRow
 from gxsim.commands.traffic.paths.simulate import LocalOverload

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 
 import numpy as np
 
-from gxsim.analysis.scenario.traffic_problems import LOAD_RISES, POOL_SEPARATOR, step_name
+from gxsim.analysis.questions.scenario.traffic_problems import LOAD_RISES, POOL_SEPARATOR, step_name
 from gxsim.commands.traffic.paths.failure_groups import FailureGroup
 from gxsim.commands.traffic.paths.simulate import PathsAnswer
 from gxsim.report.text.formatting import approximate_duration, counted, listed, percent, plural, time_of_day

@@ -7,11 +7,11 @@ from dataclasses import replace
 
 from gxsim.analysis.base.fix_table import FIXES, Fix, list_finding_fixes, list_fixes, select_fixes
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.latency.objectives import OBJECTIVES, ObjectiveResult
-from gxsim.analysis.latency.trace_comparison import MIN_SLOWDOWN, TraceComparison
-from gxsim.analysis.remediation.request_remedies import REMEDIES
-from gxsim.analysis.scenario.traffic_problems import Problem, ProblemKind, format_rate, step_name
-from gxsim.analysis.targets.judge import Status
+from gxsim.analysis.failures.targets.judge import Status
+from gxsim.analysis.fixes.remediation.request_remedies import REMEDIES
+from gxsim.analysis.questions.latency.objectives import OBJECTIVES, ObjectiveResult
+from gxsim.analysis.questions.latency.trace_comparison import MIN_SLOWDOWN, TraceComparison
+from gxsim.analysis.questions.scenario.traffic_problems import Problem, ProblemKind, format_rate, step_name
 from gxsim.commands.failures.run.report.summary import RunSummary
 from gxsim.commands.traffic.paths.bottleneck import list_process_bound
 from gxsim.commands.traffic.paths.failure_groups import FailureGroup, group_failures

@@ -3,8 +3,8 @@
 import math
 from collections.abc import Iterator
 
-from gxsim.analysis.latency.trace_comparison import TraceComparison, TracedLatencyRow
-from gxsim.analysis.scenario.traffic_problems import step_name
+from gxsim.analysis.questions.latency.trace_comparison import TraceComparison, TracedLatencyRow
+from gxsim.analysis.questions.scenario.traffic_problems import step_name
 from gxsim.commands.traffic.paths.simulate import PathConcern, PathsAnswer
 from gxsim.model.base.notes import GapReason, NoteCode
 from gxsim.report.common.caveats import note_caveats

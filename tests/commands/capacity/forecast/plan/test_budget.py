@@ -7,7 +7,7 @@ import pytest
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.placement.place import place_case
+from gxsim.analysis.fit.placement.place import place_case
 from gxsim.commands.capacity.forecast.demand import forecast_demand
 from gxsim.commands.capacity.forecast.plan.cluster import PlannedCluster
 from gxsim.commands.capacity.forecast.plan.events import remove_node

@@ -5,11 +5,11 @@ import random
 import pytest
 
 import gxsim
+from gxsim.analysis.base.runs.work_budget import WorkBudget
 from gxsim.analysis.fit.checker import FitChecker
 from gxsim.analysis.fit.displaced_pods import NodeDisruption
 from gxsim.analysis.fit.orders import OrderTrial
 from gxsim.analysis.fit.sampling import FailureTolerance
-from gxsim.analysis.runs.work_budget import WorkBudget
 from gxsim.commands.capacity.forecast.plan.cluster import PlannedCluster
 from gxsim.commands.capacity.forecast.plan.expansion import MonthExpansion
 from gxsim.commands.capacity.forecast.plan.limits import PoolPeaks

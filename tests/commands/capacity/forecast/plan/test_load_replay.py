@@ -12,11 +12,11 @@ import pytest
 
 import gxsim
 from gxsim.analysis.capacity.load.load_placement import LoadPlacer
-from gxsim.analysis.edits.load import LoadScope
-from gxsim.analysis.edits.revisions import apply_changes
+from gxsim.analysis.failures.targets.suite import Suite
+from gxsim.analysis.fit.placement.place import place_case
 from gxsim.analysis.fit.sampling import FailureTolerance
-from gxsim.analysis.placement.place import place_case
-from gxsim.analysis.targets.suite import Suite
+from gxsim.analysis.fixes.edits.load import LoadScope
+from gxsim.analysis.fixes.edits.revisions import apply_changes
 from gxsim.commands.capacity.forecast.load_growth import plan_load
 from gxsim.commands.capacity.forecast.plan.steps import StepKind
 from gxsim.commands.capacity.forecast.question import parse_plan_question

@@ -10,7 +10,7 @@ from collections import Counter
 import pytest
 
 import gxsim
-from gxsim.analysis.edits.revisions import apply_changes
+from gxsim.analysis.fixes.edits.revisions import apply_changes
 from gxsim.model.k8s.node import zone_of
 from gxsim.model.k8s.volume_drivers import ZONE
 from tests.support import builders as b

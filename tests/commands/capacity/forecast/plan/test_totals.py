@@ -5,7 +5,7 @@ import shlex
 import pytest
 
 import gxsim
-from gxsim.analysis.edits.revisions import apply_changes
+from gxsim.analysis.fixes.edits.revisions import apply_changes
 from gxsim.commands.capacity.forecast.plan.steps import PodGap
 from gxsim.commands.capacity.forecast.question import parse_plan_question
 from gxsim.errors import ScenarioError

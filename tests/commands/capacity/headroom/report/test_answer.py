@@ -5,7 +5,7 @@ import pytest
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.capacity.copies.free_capacity import SEARCH_LIMIT
 from gxsim.analysis.capacity.load.load_basis import LoadBasis
-from gxsim.analysis.placement.pool_table import RequestedShare
+from gxsim.analysis.fit.placement.pool_table import RequestedShare
 from gxsim.commands.capacity.headroom.pool_limits import Bound, PoolHeadroom
 from gxsim.commands.capacity.headroom.report.screen import headroom_answer
 from gxsim.kube.state.usage import UsageCoverage

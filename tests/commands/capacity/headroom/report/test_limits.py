@@ -10,7 +10,7 @@ from gxsim.analysis.capacity.load.load_result import (
     LoadScope,
     OverloadedWorkload,
 )
-from gxsim.analysis.targets.judge import Status
+from gxsim.analysis.failures.targets.judge import Status
 from gxsim.commands.capacity.headroom.quotas import TIGHT_QUOTAS, TightQuotaRow
 from gxsim.commands.capacity.headroom.report.limits import (
     describe_objective,

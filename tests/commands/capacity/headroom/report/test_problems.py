@@ -5,8 +5,8 @@ import pytest
 from gxsim.analysis.base.fix_table import Fix, Label
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.capacity.capacity_fixes import Concern
-from gxsim.analysis.placement.memory_pressure import FullNode
-from gxsim.analysis.targets.judge import Status
+from gxsim.analysis.failures.targets.judge import Status
+from gxsim.analysis.fit.placement.memory_pressure import FullNode
 from gxsim.commands.capacity.headroom.report.problems import list_problems
 from gxsim.commands.capacity.headroom.result import HeadroomConcern
 from tests.support.cases.headroom import (

@@ -7,7 +7,7 @@ from msgspec import structs
 
 import gxsim
 from gxsim.analysis.capacity.sizing.result import REMOVED, SCHEDULED, SizeArguments
-from gxsim.analysis.utilisation.extrapolation import find_capacity_range
+from gxsim.analysis.fit.utilisation.extrapolation import find_capacity_range
 from gxsim.commands.capacity.size.report.foot import build_foot
 from tests.support import builders as b
 from tests.support.answers import count_foot_lines, foot_of, screen

@@ -8,7 +8,7 @@ import pytest
 from typer.testing import CliRunner
 
 import gxsim
-from gxsim.analysis.rbac.host_access import find_host_access
+from gxsim.analysis.inputs.rbac.host_access import find_host_access
 from gxsim.cli import app
 from gxsim.commands.changes.check.rules import access_rules
 from gxsim.commands.changes.check.rules.access_rules import BY_PLACEMENT

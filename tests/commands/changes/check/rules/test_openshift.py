@@ -3,7 +3,7 @@
 import pytest
 
 import gxsim
-from gxsim.analysis.state.operator_services import is_operator_service
+from gxsim.analysis.base.state.operator_services import is_operator_service
 from gxsim.model.catalogue.openshift import is_openshift_operand
 from tests.support import builders as k8s
 

@@ -5,9 +5,9 @@ import random
 import pytest
 
 import gxsim
-from gxsim.analysis.placement.later_pods import find_peaks
-from gxsim.analysis.placement.peak_fit import PeakFitter
-from gxsim.analysis.placement.place import place_case
+from gxsim.analysis.fit.placement.later_pods import find_peaks
+from gxsim.analysis.fit.placement.peak_fit import PeakFitter
+from gxsim.analysis.fit.placement.place import place_case
 from tests.support import builders as b
 from tests.support import node_pools
 

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 import gxsim
-from gxsim.analysis.state.selector_index import is_misspelt
+from gxsim.analysis.base.state.selector_index import is_misspelt
 from gxsim.commands.changes.check.rules import selector_rules
 from gxsim.commands.changes.check.rules.selector_rules import NAMES
 from gxsim.model.base.notes import UNKNOWN

@@ -7,9 +7,9 @@ from typer.testing import CliRunner
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.gaps.assumed_cluster import on_assumed_nodes
-from gxsim.analysis.placement.place import place_case
-from gxsim.analysis.remediation.fixes import ObjectionCode
+from gxsim.analysis.fit.placement.place import place_case
+from gxsim.analysis.fixes.remediation.fixes import ObjectionCode
+from gxsim.analysis.inputs.gaps.assumed_cluster import on_assumed_nodes
 from gxsim.cli import app
 from gxsim.commands.changes.diff.rules.unready_pods import is_multi_attach
 from gxsim.errors import ScenarioError

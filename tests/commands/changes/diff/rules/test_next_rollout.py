@@ -3,7 +3,7 @@
 import pytest
 
 import gxsim
-from gxsim.analysis.remediation.remedy import Remedy
+from gxsim.analysis.fixes.remediation.remedy import Remedy
 from gxsim.commands.changes.diff.report.screen import diff_answer
 from tests.support.builders import anti_affinity, deployment, node, pdb, pvc, resource, service, write_yaml
 

@@ -4,7 +4,7 @@ import pytest
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.remediation.remedy import Remedy
+from gxsim.analysis.fixes.remediation.remedy import Remedy
 from tests.support import builders
 from tests.support.suites import suite
 
@@ -73,7 +73,7 @@ def test_the_fix_for_pending_victims_has_enough_nodes(tmp_path):
 @pytest.mark.parametrize(("has_service", "expected"), [(True, [("shop/search", "shop/api")]), (False, [])])
 def test_a_service_that_goes_down_in_another_order_names_its_preemptor(tmp_path, monkeypatch, has_service, expected):
     """If batch takes node b first, api preempts search. The PDB on batch steers the preemption there."""
-    monkeypatch.setattr("gxsim.analysis.runs.order_search.MAX_RUNS", 8)
+    monkeypatch.setattr("gxsim.analysis.base.runs.order_search.MAX_RUNS", 8)
     objects = [builders.node("b", cpu="2"), builders.node("c", cpu="2"), builders.node("d", cpu="4")]
     objects += [builders.priority_class("high", 100), builders.pdb("shop/batch", maxUnavailable=1)]
     objects += builders.running(builders.deployment("shop/search", cpu="2"), "c")

@@ -6,7 +6,7 @@ import pytest
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.remediation.remedy import Remedy
+from gxsim.analysis.fixes.remediation.remedy import Remedy
 from gxsim.commands.changes.diff.rules.rollout import RolloutClass, classify_downtime
 from tests.support import builders
 

@@ -3,9 +3,9 @@
 import pytest
 
 import gxsim
+from gxsim.analysis.base.runs.work_budget import WorkBudget
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.fit import sampling
-from gxsim.analysis.runs.work_budget import WorkBudget
 from gxsim.commands.changes.diff.rules import failure_domains, failures
 from gxsim.commands.changes.review.base import inspection
 from gxsim.model.base.notes import GapReason

@@ -5,7 +5,7 @@ import copy
 import pytest
 
 import gxsim
-from gxsim.analysis.outage.failure_sweep import FailureSweep
+from gxsim.analysis.failures.outage.failure_sweep import FailureSweep
 from tests.support import builders as b
 from tests.support.seeded_snapshots import app, as_list, serving
 from tests.support.suites import exception, suite, tolerating

@@ -4,7 +4,7 @@ import pytest
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.remediation.remedy import Remedy
+from gxsim.analysis.fixes.remediation.remedy import Remedy
 from gxsim.model.k8s.job import KUEUE_LABEL
 from tests.support.builders import container, deployment, dump_yaml, hpa, pdb, resource, write_files, write_yaml
 

@@ -5,7 +5,7 @@ import inspect
 import pytest
 
 import gxsim
-from gxsim.analysis.targets.suite import resolve_suite
+from gxsim.analysis.failures.targets.suite import resolve_suite
 from gxsim.commands.changes.diff.rules.edit_reach import read_cluster
 from gxsim.commands.changes.diff.suite import target_changes
 from gxsim.commands.changes.review.base.change import ClusterView

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 import gxsim
-from gxsim.analysis.targets.suite import resolve_suite
+from gxsim.analysis.failures.targets.suite import resolve_suite
 from gxsim.commands.changes.diff.suite import loosening
 from gxsim.commands.changes.review.file_line import FileLine
 from gxsim.model.spec.suite import Accepted, BenchCase, BenchSuite

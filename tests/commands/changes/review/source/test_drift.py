@@ -6,7 +6,7 @@ import pytest
 from typer.testing import CliRunner
 
 import gxsim
-from gxsim.analysis.edits.keep_placement import roll_out_templates
+from gxsim.analysis.fixes.edits.keep_placement import roll_out_templates
 from gxsim.analysis.inputs import rollout
 from gxsim.cli import app
 from gxsim.commands.changes.review.base import change

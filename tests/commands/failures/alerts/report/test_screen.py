@@ -5,7 +5,7 @@ from msgspec import structs
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.outage.standard_failures import standard_failures
+from gxsim.analysis.failures.outage.standard_failures import standard_failures
 from gxsim.commands.failures.alerts.result import judge_failure
 from gxsim.commands.report.render import render
 from gxsim.monitoring.diagnosis.alert_tables import AlertFailureRow

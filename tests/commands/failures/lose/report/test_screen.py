@@ -9,7 +9,7 @@ from typer.testing import CliRunner
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.remediation.remedy import Remedy
+from gxsim.analysis.fixes.remediation.remedy import Remedy
 from gxsim.cli import app
 from gxsim.commands.report.render import render
 from gxsim.report.common.risk_list import MAX_BLOCKS

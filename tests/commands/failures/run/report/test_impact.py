@@ -4,7 +4,7 @@ import pytest
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.outage.effects import Effect
+from gxsim.analysis.failures.outage.effects import Effect
 from gxsim.commands.failures.run.report.page.html import tiles
 from gxsim.commands.failures.run.report.summary import RunSummary
 from gxsim.simulation.reasons import ReasonCode

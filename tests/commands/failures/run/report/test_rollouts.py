@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.outage.effects import Effect
+from gxsim.analysis.failures.outage.effects import Effect
 from gxsim.report.failures.effects import describe_effect
 from gxsim.report.text.formatting import approximate_duration
 from tests.support.cases.runs import effects

@@ -8,7 +8,7 @@ from typer.testing import CliRunner
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.scenario.expectations import evaluate_expectations
+from gxsim.analysis.questions.scenario.expectations import evaluate_expectations
 from gxsim.cli import app
 from gxsim.commands.failures.run.run import with_run_fixes
 from gxsim.commands.report.render import render

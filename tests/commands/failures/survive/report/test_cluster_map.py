@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 import gxsim
-from gxsim.analysis.outage.damage import EvaluationMethod
+from gxsim.analysis.failures.outage.damage import EvaluationMethod
 from gxsim.commands.failures.survive.report.cluster_map import Level, failure_level, map_zones
 from gxsim.commands.failures.survive.report.page import survive_files
 from tests.support.answers import grid_rows

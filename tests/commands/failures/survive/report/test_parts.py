@@ -7,11 +7,11 @@ from types import SimpleNamespace
 import pytest
 
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.outage.damage import REGIONS, SPOT_POOLS, ZONES
-from gxsim.analysis.outage.effects import Effect
-from gxsim.analysis.outage.ingress_paths import BlockedIngress
-from gxsim.analysis.remediation.plan import Standing
-from gxsim.analysis.targets.applications import ALL_USERS, DNS_APPLICATION, Application, ApplicationKind
+from gxsim.analysis.failures.outage.damage import REGIONS, SPOT_POOLS, ZONES
+from gxsim.analysis.failures.outage.effects import Effect
+from gxsim.analysis.failures.outage.ingress_paths import BlockedIngress
+from gxsim.analysis.failures.targets.applications import ALL_USERS, DNS_APPLICATION, Application, ApplicationKind
+from gxsim.analysis.fixes.remediation.plan import Standing
 from gxsim.commands.failures.survive.drift import SourceDrift
 from gxsim.commands.failures.survive.report.cluster_map import Level, _node_labels, map_zones
 from gxsim.commands.failures.survive.report.downtime_plot import _name_application

@@ -4,7 +4,7 @@ import pytest
 from typer.testing import CliRunner
 
 import gxsim
-from gxsim.analysis.outage.damage import ONE_NODE
+from gxsim.analysis.failures.outage.damage import ONE_NODE
 from gxsim.cli import app
 from gxsim.cli.common.view import View
 from gxsim.commands.report.render import render

@@ -7,14 +7,14 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.scenario.result import Result
+from gxsim.analysis.questions.scenario.result import Result
 from gxsim.commands.failures.run.report.page.plots import Panel, svg
 from gxsim.errors import ScenarioError
 from gxsim.loader.files.file_names import portable_note
 from gxsim.model.base.notes import LEFT_OUT, NoGap, Note
 from gxsim.report.charts.time_axis import CLOSE_S, STEPS_S, all_marks
 from gxsim.report.text.formatting import duration, listed
-lazy from gxsim.analysis.scenario.dashboards import PanelData, evaluate_dashboards
+lazy from gxsim.analysis.questions.scenario.dashboards import PanelData, evaluate_dashboards
 lazy from gxsim.commands.failures.run.report.page.panel_pictures import panel_picture
 lazy from gxsim.monitoring.diagnosis.panels import Dashboard
 

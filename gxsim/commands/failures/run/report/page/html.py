@@ -9,10 +9,10 @@ import numpy as np
 from msgspec import structs
 
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.outage.effects import Effect
-from gxsim.analysis.outage.impact import Impact
-from gxsim.analysis.outage.lost_data import find_pvcs_without_pv
-from gxsim.analysis.scenario.result import Result
+from gxsim.analysis.failures.outage.effects import Effect
+from gxsim.analysis.failures.outage.impact import Impact
+from gxsim.analysis.failures.outage.lost_data import find_pvcs_without_pv
+from gxsim.analysis.questions.scenario.result import Result
 from gxsim.commands.failures.lose.report.screen import lose_answer
 from gxsim.commands.failures.lose.result import LossAnswer
 from gxsim.commands.failures.quorum.report import tables as quorum

@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
 
-from gxsim.analysis.scenario.result import Result
-from gxsim.analysis.scenario.scraped_series import ScrapedSeries, collect_series
+from gxsim.analysis.questions.scenario.result import Result
+from gxsim.analysis.questions.scenario.scraped_series import ScrapedSeries, collect_series
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
 from gxsim.model.base.notes import NOT_MODELLED, NoGap, Note

@@ -5,8 +5,8 @@ from collections.abc import Callable
 
 import numpy as np
 
-from gxsim.analysis.scenario.dashboards import ChartLine, Dashboards, PanelData
-from gxsim.analysis.scenario.result import Result
+from gxsim.analysis.questions.scenario.dashboards import ChartLine, Dashboards, PanelData
+from gxsim.analysis.questions.scenario.result import Result
 from gxsim.commands.failures.run.report.page.charts import BAND, bases, over_time, step_outline
 from gxsim.monitoring.diagnosis.panels import DashboardPanel, Unit
 from gxsim.monitoring.promql.series import Floats

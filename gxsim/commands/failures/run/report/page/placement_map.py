@@ -4,7 +4,7 @@ from typing import Any
 
 import numpy as np
 
-from gxsim.analysis.scenario.result import Result
+from gxsim.analysis.questions.scenario.result import Result
 from gxsim.commands.failures.run.report.page.charts import CONDITION_WORDS, CONDITIONS, describe_pods
 from gxsim.commands.failures.run.report.page.pods_over_time import busiest, pod_points
 from gxsim.kube.state import PENDING

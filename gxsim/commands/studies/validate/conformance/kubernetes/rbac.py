@@ -5,7 +5,7 @@ from typing import Any
 
 from msgspec import Struct, field
 
-from gxsim.analysis.rbac.authorizer import AuthorizationDecision, Grant, Permissions, load_permissions
+from gxsim.analysis.inputs.rbac.authorizer import AuthorizationDecision, Grant, Permissions, load_permissions
 from gxsim.commands.studies.validate.conformance.base.record import (
     ConformanceCheck,
     DecodableObject,

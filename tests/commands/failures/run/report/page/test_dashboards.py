@@ -8,9 +8,9 @@ import pytest
 
 import gxsim
 from benchmarks.realistic import write_cluster
-from gxsim.analysis.scenario import dashboards as study
-from gxsim.analysis.scenario.dashboards import PanelData, evaluate_dashboards, name_series, select_lines
-from gxsim.analysis.scenario.result import Result
+from gxsim.analysis.questions.scenario import dashboards as study
+from gxsim.analysis.questions.scenario.dashboards import PanelData, evaluate_dashboards, name_series, select_lines
+from gxsim.analysis.questions.scenario.result import Result
 from gxsim.commands.failures.run.report.page.dashboards import dashboard_section
 from gxsim.commands.failures.run.report.page.html import render
 from gxsim.monitoring.base import focus

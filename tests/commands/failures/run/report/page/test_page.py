@@ -12,7 +12,7 @@ import pytest
 
 import gxsim
 from benchmarks.realistic import write_cluster
-from gxsim.analysis.scenario.result import Result
+from gxsim.analysis.questions.scenario.result import Result
 from gxsim.commands.failures.run.report.node_grids import rank_nodes
 from gxsim.commands.failures.run.report.page import html as page_module
 from gxsim.commands.failures.run.report.page import placement_map
