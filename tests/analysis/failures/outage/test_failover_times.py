@@ -10,7 +10,7 @@ import gxsim
 from tests.support.cases import datastores as d
 
 pytestmark = [pytest.mark.usefixtures("short_losses"), pytest.mark.every_case]
-TRIALS = json.loads((Path(__file__).parents[2] / "truth" / "stores" / "trials.json").read_text())
+TRIALS = json.loads((Path(__file__).parents[3] / "truth" / "stores" / "trials.json").read_text())
 QUORUM_QUEUES = d.CLUSTERED_RABBITMQ + "default_queue_type = quorum"
 STORES = {
     "redis-sentinel": d.sentinel(60000, hook=d.PAUSING_HOOK),

@@ -75,7 +75,7 @@ def repository(tmp_path, monkeypatch):
     subprocess.run(["git", "init", "-q"], check=True)
     subprocess.run(["git", "remote", "add", "origin", "https://git.example/repo"], check=True)
     b.write_yaml("nodes.yaml", [b.node("n1"), b.node("n2")])
-    shutil.copytree(Path(__file__).parents[2] / "e2e" / "shop", "chart")
+    shutil.copytree(Path(__file__).parents[3] / "e2e" / "shop", "chart")
 
 
 def read_all():
