@@ -7,18 +7,14 @@ from pathlib import Path
 import pytest
 
 from gxsim.analysis.base.state.initial_state import build_initial_state
-from gxsim.analysis.capacity.copies.quality import (
-    fragmentation_percent,
-    gpu_fragmentation_percent,
-    measure_quality,
-    skews,
-)
+from gxsim.analysis.capacity.copies.quality import fragmentation_percent, gpu_fragmentation_percent, measure_quality
 from gxsim.analysis.fit.placement.place import Placed, place
 from gxsim.analysis.fixes.edits.keep_placement import roll_out_change
 from gxsim.analysis.questions.comparison.placement_diff import compare_placements
 from gxsim.commands.changes.whatif.result import WhatIf
 from gxsim.commands.changes.whatif.whatif import whatif
 from gxsim.errors import ScenarioError
+from gxsim.kube.scheduler.skews import measure_skews
 from gxsim.kube.state import PENDING
 from gxsim.loader.apply.manifests import build_cluster
 from gxsim.loader.case import Case
@@ -273,7 +269,7 @@ def test_figures_of_a_placement_are_what_one_can_count_by_hand() -> None:
     start = Case(scenario=Scenario(name="t", manifests=()), cluster=cluster, model=Model())
     state, framework = build_initial_state(start, Placement(pods=spread))
     found = measure_quality(Placed(case=start, state=state, framework=framework)).metrics
-    assert [(skew, most) for _, skew, most in skews(state)] == [(3, 1)]
+    assert [(skew, rule.max_skew) for _, rule, skew in measure_skews(state)] == [(3, 1)]
     assert (found["spread_violations"], found["replicas_together"], found["guarded"]) == (1, 1, 0)
     assert (found["cpu_percent"], found["fullest_percent"]) == (30.0, 50.0)
     assert (found["headroom"], found["fragmentation_percent"]) == (7, 0.0)
@@ -333,4 +329,4 @@ def test_the_skew_is_that_of_the_domains_that_the_scheduler_counts(when: str, mo
     rule = TopologySpreadConstraint(HOSTNAME, 1, when, selecting("web"), **more)
     nodes = (node("a"), node("b"), node("server", 4000, 8192, 20, "a", Taint("only", "", "NoSchedule")))
     web = deployment("web", 2, template("web", 100, 64, topology_spread_constraints=(rule,)))
-    assert [one[1] for one in skews(running(Cluster(nodes=nodes, workloads=(web,))))] == [skew]
+    assert [spread.skew for spread in measure_skews(running(Cluster(nodes=nodes, workloads=(web,))))] == [skew]
