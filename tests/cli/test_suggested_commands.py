@@ -1,27 +1,24 @@
 """What an answer suggests can be run, in the shell and in Python, and none of it hides in plain text."""
 
 import ast
-import re
 import shlex
 import shutil
-from functools import cache
 from itertools import pairwise
 from pathlib import Path
 
 import pytest
-import typer.main
 from typer.testing import CliRunner
 
 import gxsim
 from gxsim.cli import app
 from gxsim.cli.common import answers
-from gxsim.cli.help import ENTRIES
 from gxsim.notebook.python_advice import spell_as_python
 from gxsim.report.common.outline import build_outline
-from gxsim.util.sentences import Code, Command, Option, list_parts
+from gxsim.util.sentences import Code, Option
 from tests.support import builders
 from tests.support.command_lines import SNAPSHOT, WITH_TABLES
 from tests.support.paths import ROOT, TESTS
+from tests.support.suggestions import find_plain_commands, list_commands, list_options, list_texts
 
 SHOP = f"-f {ROOT / 'docs/example/shop.yaml'}"
 LINES = [
@@ -31,28 +28,6 @@ LINES = [
     f"headroom {SNAPSHOT} --scale shop/web=40",
     f"place {SNAPSHOT} --scale shop/web=40",
 ]
-PLACEHOLDER = re.compile(r"\b[A-Z]{3,}\b|\bN\b")
-
-
-@cache
-def list_options(name):
-    """Return the options of the subcommand *name*, each with whether it takes a value."""
-    group = typer.main.get_command(app)
-    command = group.get_command(group.make_context("gxsim", [], resilient_parsing=True), name)
-    options = (option for option in command.params if option.param_type_name == "option")
-    return {flag: not option.is_flag for option in options for flag in (*option.opts, *option.secondary_opts)}
-
-
-@cache
-def list_all_options():
-    return {flag for name in ENTRIES for flag in list_options(name)}
-
-
-def find_plain_commands(text):
-    """Return the commands and options of gxsim that are in the plain parts of *text*."""
-    plain = " ".join(part for part in list_parts(text) if isinstance(part, str))
-    commands = re.findall(rf"\bgxsim (?:{'|'.join(ENTRIES)})(?![\w-])", plain)
-    return commands + [flag for flag in re.findall(r"(?<![\w-])--?[a-z][a-z-]*", plain) if flag in list_all_options()]
 
 
 def invoke(words):
@@ -76,20 +51,6 @@ def ask(tmp_path, monkeypatch):
     return run
 
 
-def list_texts(outline):
-    entries = (entry.text for block in outline.blocks for entry in block.list_entries(verbose=True))
-    return [*(block.title for block in outline.blocks), *entries, *outline.foot.sentences]
-
-
-def list_commands(outline):
-    """Return the gxsim commands of *outline* that are complete, and not only named."""
-    parts = [part for text in list_texts(outline) for part in list_parts(text) if isinstance(part, Command)]
-    parts = [part for part in parts if part.arguments[1:] or part.options]
-    parts = [part for part in parts if all(option.value or not takes_value(part, option) for option in part.options)]
-    parts += [outline.foot.next_step.command] if outline.foot.next_step else []
-    return [part for part in dict.fromkeys(parts) if part.program == "gxsim" and not PLACEHOLDER.search(str(part))]
-
-
 def is_shell_only(command):
     """Return True if a cluster has no method for *command*, or if that writes files."""
     writes_files = any(option.name == "--out" for option in command.options)
@@ -104,10 +65,6 @@ def load_cluster(inputs):
             workload, _, replicas = value.partition("=")
             cluster = cluster.scale(workload, int(replicas))
     return cluster
-
-
-def takes_value(command, option):
-    return command.program == "gxsim" and list_options(command.arguments[0])[option.name]
 
 
 @pytest.mark.slow_variations

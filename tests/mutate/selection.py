@@ -9,6 +9,9 @@ from tests.mutate.mutants import Mutant, list_mutants
 
 HUNK = re.compile(r"@@ -\S+ \+(?P<first>\d+)(?:,(?P<count>\d+))? @@")
 
+CORPUS = "tests/commands/test_corpus.py"
+CORPUS_SOURCES = ("gxsim/analysis/", "gxsim/commands/", "gxsim/report/")
+
 
 def list_files(root: Path, paths: Iterable[str], pattern: str) -> list[str]:
     """List the files among *paths*, and those that match *pattern* in the folders among them."""
@@ -54,6 +57,7 @@ def plan_tests(root: Path, sources: Collection[str], named: Collection[str]) -> 
     """Map each test file to the *sources* that it is to check. The nearest files come first.
 
     Without *named* tests, a source is checked by the files in its mirror folder and by those that import it.
+    The corpus of answers comes last.
     """
     files = list_files(root, ["tests"], "test_*.py")
     folders = {PurePosixPath(file).parent for file in files}
@@ -61,11 +65,15 @@ def plan_tests(root: Path, sources: Collection[str], named: Collection[str]) -> 
     for file in list_files(root, named, "test_*.py") if named else files:
         text = (root / file).read_text("utf-8")
         nearness = {source: _measure_nearness(PurePosixPath(source), file, text, folders) for source in sources}
-        near = {source for source, signs in nearness.items() if any(signs)}
+        near = {source for source, signs in nearness.items() if any(signs) or _is_in_corpus(source, file)}
         if named or near:
             plan[file] = set(sources) if named else near
             ranks[file] = max(nearness.values())
     return {file: plan[file] for file in sorted(plan, key=ranks.get, reverse=True)}
+
+
+def _is_in_corpus(source: str, test_file: str) -> bool:
+    return test_file == CORPUS and source.startswith(CORPUS_SOURCES)
 
 
 def _measure_nearness(

@@ -20,7 +20,7 @@ from gxsim.analysis.fixes.edits.revisions import apply_changes
 from gxsim.model.base.notes import GapReason
 from gxsim.simulation.results.overloads import Bottleneck
 from tests.support import node_pools, sampling
-from tests.support.answers import assert_fits_screen, assert_transcript, next_words, screen
+from tests.support.answers import next_words, screen
 from tests.support.builders import hpa, live, resource, snapshot, write_list
 from tests.support.cases.load import NODES, cpu_hpa, load_cluster, web
 
@@ -36,7 +36,7 @@ def summarise(result):
 
 
 @pytest.mark.slow
-def test_fixed_replicas_are_limited_by_their_cpu_limit(tmp_path, request):
+def test_fixed_replicas_are_limited_by_their_cpu_limit(tmp_path):
     result = gxsim.headroom(load_cluster(tmp_path, *web(400, pod_spec=EVICTABLE)))
     assert summarise(result) == {  # 6, 5 and 4 CPUs for a demand of 2.4
         NOW: (2.5, 2.5, Bottleneck.CPU_LIMIT),
@@ -45,8 +45,6 @@ def test_fixed_replicas_are_limited_by_their_cpu_limit(tmp_path, request):
     }
     assert result.verdict is Verdict.OK
     assert [row["workload"] for row in result.tables["load"].rows()] == ["shop/web"] * 3
-    assert_fits_screen(screen(result))
-    assert_transcript(request, "headroom-load", screen(result))
 
 
 @pytest.mark.slow

@@ -6,7 +6,6 @@ import gxsim
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.capacity.sizing.result import REMOVED
 from gxsim.simulation.results.overloads import Bottleneck
-from tests.support.answers import assert_fits_screen, assert_transcript, screen
 from tests.support.builders import container, node, snapshot, workload, write_list, write_text
 from tests.support.cases.load import NODES, cpu_hpa, daily_usage, load_cluster, web
 
@@ -22,7 +21,7 @@ def with_memory(memory="4Gi"):
 
 
 @pytest.mark.slow
-def test_saving_in_nodes_and_money(tmp_path, request):
+def test_saving_in_nodes_and_money(tmp_path):
     priced = {"annotations": {"gxsim/price": "0.1USD"}}
     nodes = snapshot(*(node(name, cpu="4", metadata=priced) for name in NODES))
     cluster = write_list(tmp_path / "in.json", [*nodes, *web(200, on=NODES * 2, limit=None)])
@@ -30,8 +29,6 @@ def test_saving_in_nodes_and_money(tmp_path, request):
     assert new_requests(result) == [("shop/web", 250, 128)]
     assert (len(result.rows_of(REMOVED)), len(result.with_old_requests.rows_of(REMOVED))) == (4, 2)
     assert result.cost_of(REMOVED) == pytest.approx(0.4)
-    assert_fits_screen(screen(result))
-    assert_transcript(request, "size-right-sizing", screen(result))
 
 
 @pytest.mark.slow

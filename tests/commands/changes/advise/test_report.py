@@ -6,23 +6,8 @@ import gxsim
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.commands.report.render import render
 from tests.support import builders as k8s
-from tests.support.answers import assert_transcript, screen
 from tests.support.cases.remediation import pinned_app, written
 from tests.support.suites import suite
-
-
-@pytest.mark.slow_variations
-@pytest.mark.parametrize(("name", "replicas"), [("advise-fixes", 1), ("advise-nothing", 2)])
-def test_transcript(request, tmp_path, name, replicas):
-    path = written(tmp_path, pinned_app("web", replicas=replicas), nodes="ab")
-    assert_transcript(request, name, screen(gxsim.advise(path)))
-
-
-@pytest.mark.slow
-def test_transcript_of_fewer_nodes(request, tmp_path):
-    path = written(tmp_path, pinned_app("web", replicas=2, cpu="1"), nodes="")
-    result = gxsim.advise(path, node_shapes="count=3,cpu=4,memory=8Gi,price=1")
-    assert_transcript(request, "advise-cost", screen(result))
 
 
 @pytest.mark.slow
@@ -49,15 +34,6 @@ def test_an_outage_within_its_target_needs_no_fix():
     objects = [k8s.deployment("web", 1), suite("unavailable(default/web) < 10m")]
     result = gxsim.advise(objects, node_shapes="count=2,cpu=4,memory=8Gi")
     assert (result.settled, len(result.gains), render(result).verdict) == ({"default/web"}, 0, Verdict.WARNING)
-
-
-@pytest.mark.slow
-def test_a_cluster_that_lacks_nodes_is_sent_to_size(tmp_path):
-    nodes = [k8s.node("small", cpu="2"), k8s.node("large", cpu="4")]
-    path = k8s.write_list(tmp_path / "cluster.json", [*nodes, k8s.deployment("web", 7, cpu="1")])
-    result = gxsim.advise(path, most=1, tries=1)
-    assert result.needs_nodes
-    assert "gxsim size --survive node" in screen(result)
 
 
 @pytest.mark.parametrize(("price", "is_rejected"), [("9", True), ("0.1", False)])

@@ -12,7 +12,7 @@ from gxsim.commands.capacity.headroom.report.screen import headroom_answer
 from gxsim.commands.capacity.headroom.result import HeadroomConcern
 from gxsim.commands.report.render import render
 from tests.support import builders
-from tests.support.answers import advice, assert_fits_screen, assert_transcript, grid_rows, next_words, screen
+from tests.support.answers import advice, assert_fits_screen, grid_rows, next_words, screen
 from tests.support.cases.capacity import (
     FOUR,
     constrained_deployment,
@@ -89,15 +89,6 @@ def test_disk_is_shown_only_where_it_is_known_and_limits(tmp_path, disk, has_col
 def test_pods_without_requests_are_not_checked(tmp_path):
     result = gxsim.headroom(cluster(tmp_path, 2, builders.deployment("idle", 3)))
     assert (result.pods_without_requests, "3 of 5" in render(result).foot.not_checked[0]) == (3, True)
-
-
-def test_full_cluster(request, tmp_path):
-    assert_transcript(request, "headroom-full", screen(gxsim.headroom(cluster(tmp_path, 11))))
-
-
-@pytest.mark.slow
-def test_replicas_of_a_workload(request, tmp_path):
-    assert_transcript(request, "headroom-workload", screen(gxsim.headroom(cluster(tmp_path, 2), workload="web")))
 
 
 @pytest.mark.slow

@@ -5,7 +5,7 @@ import pytest
 import gxsim
 from gxsim.commands.report.render import render
 from tests.support import builders
-from tests.support.answers import assert_fits_screen, assert_transcript, screen, unwrapped
+from tests.support.answers import assert_fits_screen, screen, unwrapped
 from tests.support.cases.capacity import (
     FOUR,
     constrained_deployment,
@@ -20,17 +20,6 @@ UNEQUAL_NODES = [builders.node("a", cpu="4"), builders.node("b", cpu="2")]
 def cluster(folder, replicas, *objects, nodes=3):
     """Return nodes of 4 CPUs with replicas of 1 CPU."""
     return gxsim.load(write_apps(folder, constrained_deployment("web", replicas, 1), *objects), f"{FOUR},count={nodes}")
-
-
-@pytest.mark.slow
-def test_new_cluster(request, tmp_path):
-    shapes = ["cpu=8,memory=32Gi,price=0.38USD", "cpu=16,memory=64Gi,price=0.64USD"]
-    result = gxsim.size(write_apps(tmp_path, constrained_deployment("web", 20, 2)), shapes)
-    assert_transcript(request, "size-new", screen(result))
-
-
-def test_no_capacity_for_a_node_failure(request, tmp_path):
-    assert_transcript(request, "size-at-risk", screen(gxsim.size(cluster(tmp_path, 10))))
 
 
 @pytest.mark.slow

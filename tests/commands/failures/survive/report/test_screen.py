@@ -25,12 +25,6 @@ def node_rows(answer):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("name", "objects"), [("survive-at-risk", FRAGILE), ("survive-safe", REDUNDANT)])
-def test_transcript(request, tmp_path, name, objects):
-    assert_transcript(request, name, screen(gxsim.survive(written(tmp_path, objects))))
-
-
-@pytest.mark.slow
 def test_transcript_of_several_clusters(request, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     written(tmp_path, FRAGILE, "prod")
