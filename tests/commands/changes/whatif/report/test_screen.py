@@ -126,9 +126,14 @@ def test_the_headline_counts_the_pending_pods_of_the_workloads_that_it_names():
     assert "shop/api and shop/web: 1 pod does not become Ready in each" in [risk.title for risk in answer.risks]
 
 
+@pytest.fixture(scope="module")
+def gx_without_a_node():
+    return render(gxsim.whatif("gx", remove_node="srv1089624"))
+
+
 @pytest.mark.slow
-def test_lost_data_precedes_a_brief_outage_of_a_more_important_workload():
-    answer = render(gxsim.whatif("gx", remove_node="srv1089624"))
+def test_lost_data_precedes_a_brief_outage_of_a_more_important_workload(gx_without_a_node):
+    answer = gx_without_a_node
     lost, *others = answer.risks
     assert answer.headline.startswith("The change loses the data of")
     assert lost.harm.startswith("data loss")
@@ -136,8 +141,8 @@ def test_lost_data_precedes_a_brief_outage_of_a_more_important_workload():
 
 
 @pytest.mark.slow
-def test_a_lost_quorum_stands_for_its_members():
-    answer = render(gxsim.whatif("gx", remove_node="srv1089624"))
+def test_a_lost_quorum_stands_for_its_members(gx_without_a_node):
+    answer = gx_without_a_node
     names = {risk.short_name for risk in split_risks(answer.risks) if risk.trigger.startswith("if srv1089618 fails")}
     assert {name for name in names if name.startswith("orderer")} == {"orderers"}
 
@@ -215,8 +220,8 @@ def test_the_empty_dir_of_a_datastore_on_a_removed_node_has_a_block(volume, lose
 
 
 @pytest.mark.slow
-def test_the_volumes_of_a_removed_node_are_one_cause_and_its_users_no_error_of_the_model():
-    answer = render(gxsim.whatif("gx", remove_node="srv1089624"))
+def test_the_volumes_of_a_removed_node_are_one_cause_and_its_users_no_error_of_the_model(gx_without_a_node):
+    answer = gx_without_a_node
     [lost] = [risk for risk in answer.risks if risk.harm == answer.risks[0].harm]
     assert {"fabric/orderer2", "fabric/couchdb-peer0-org2", "fabric/ca-org2"} <= set(lost.subjects)
     [note] = [note for note in answer.beginning.notes if note.subject == "whether NetworkPolicies deny requests"]
