@@ -208,12 +208,17 @@ class Improvements(CommandResult):
         return [name for name in dict.fromkeys(names) if name not in self.background | self.settled]
 
     @property
+    def other_risk_count(self) -> int:
+        """The number of risks besides outages. Too few nodes count as one, and so do nodes that are NotReady."""
+        return len(self.further_risks) + self.needs_nodes + bool(self.unready)
+
+    @property
     def harm(self) -> Verdict:
         """AT_RISK if a failure causes an outage or a reserve is missed, and UNKNOWN if a node failure was left out."""
         goals = {gain.goal for gain in self.gains.records()} | {trial.goal for trial in self.no_advice.records()}
         return derive_verdict(
             is_at_risk=bool(self.outages or self.reserves.missed),
-            has_warnings=bool(self.further_risks) or OUTAGE in goals,
+            has_warnings=self.other_risk_count > 0 or OUTAGE in goals,
             is_uncertain=self.played_nodes < self.nodes,
         )
 

@@ -126,8 +126,8 @@ def _headline(result: Improvements, gains: Sequence[GainRow], fixes: Sequence[Fi
         return f"No single failure causes an outage; {listed(parts)}."
     if unfixed := _outages_without_fix(result, fixes):
         return f"No known change prevents the outage of {listed(unfixed, 2)}."
-    if result.further_risks:
-        risks = plural(len(result.further_risks), "is another risk", "are other risks")
+    if result.other_risk_count:
+        risks = plural(result.other_risk_count, "is another risk", "are other risks")
         return f"No single failure causes an outage, but there {risks}."
     return "No simulated failure causes an outage, and no change helps."
 
