@@ -19,13 +19,13 @@ from gxsim.fabric.capacity import (
     COMMIT,
     StageLimit,
     commit_latency_s,
+    cost_range,
     stage_limits,
     with_cost_scale,
     without_faults,
 )
 from gxsim.fabric.channel import Channel
 from gxsim.fabric.peer_speed import speed_at
-from gxsim.fabric.ranges import cost_range
 from gxsim.fabric.sharing import share_peer_resources
 from gxsim.fabric.tables import LedgerChannelRow
 from gxsim.loader.files.fields import suggest_name

@@ -5,10 +5,16 @@ from typing import Annotated
 
 import numpy as np
 
-from gxsim.fabric.capacity import gateway_rejection_rate, stage_limits, with_chaincode_at, without_faults
+from gxsim.fabric.capacity import (
+    MAX_LOCAL_ROUND_TRIP_S,
+    cost_range,
+    gateway_rejection_rate,
+    stage_limits,
+    with_chaincode_at,
+    without_faults,
+)
 from gxsim.fabric.channel import Channel
 from gxsim.fabric.peer_speed import speed_at
-from gxsim.fabric.ranges import MAX_LOCAL_ROUND_TRIP_S, cost_range
 from gxsim.fabric.saturation import HighLatency, LowLatency, simulate_latency_range_s
 from gxsim.fabric.tables import GIVEN_BY, LedgerChannelRow
 from gxsim.model.base.table import Joined, Table, TableSchema

@@ -4,8 +4,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.fabric.channel import Channel
-from gxsim.fabric.peer_speed import SpeedHistory, sustained_endorsement_s
-from gxsim.fabric.periods import build_periods, process_in_periods
+from gxsim.fabric.peer_speed import SpeedHistory, build_periods, process_in_periods, sustained_endorsement_s
 from gxsim.model.spec.ledger import GATEWAY
 from gxsim.traffic.vectorized.servers import IntermittentServers
 from gxsim.util.kernels.intervals import at, running_max

@@ -11,10 +11,9 @@ from typing import Annotated
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.fabric.capacity import ENDORSEMENT, SUBMITTER, stage_limits, without_faults
+from gxsim.fabric.capacity import ENDORSEMENT, SUBMITTER, cost_range, stage_limits, without_faults
 from gxsim.fabric.channel import STAGES, Channel
 from gxsim.fabric.pipeline import simulate_transactions
-from gxsim.fabric.ranges import cost_range
 from gxsim.fabric.tables import LedgerChannelRow
 from gxsim.model.base.table import Table, TableSchema
 from gxsim.util.kernels.uptime import within

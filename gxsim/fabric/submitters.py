@@ -7,8 +7,7 @@ from dataclasses import replace
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.fabric.channel import Channel
-from gxsim.fabric.transactions import NO_TRANSACTIONS, Transactions, concatenate
+from gxsim.fabric.channel import NO_TRANSACTIONS, Channel, Transactions, concatenate
 from gxsim.traffic.vectorized.servers import IntermittentServers
 from gxsim.util.kernels.batching import poll_times
 from gxsim.util.kernels.uptime import Windows, intersect_windows, within

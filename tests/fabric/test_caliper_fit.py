@@ -14,9 +14,8 @@ from gxsim.cli import app
 from gxsim.errors import ScenarioError
 from gxsim.fabric.caliper import CaliperReport, CaliperRound, RoundConfig, read_report
 from gxsim.fabric.caliper_fit import CAPACITY, LOWER_BOUND, NOTHING, QUERY, CaliperFit, fit_report
-from gxsim.fabric.capacity import COMMIT, stage_limits, with_cost_scale
+from gxsim.fabric.capacity import COMMIT, cost_range, stage_limits, with_cost_scale
 from gxsim.fabric.channel import Channel
-from gxsim.fabric.ranges import cost_range
 from gxsim.fabric.sharing import share_peer_resources
 from gxsim.model.spec.model import Model
 from tests.support.cases.ledger import cpus, mainnet_channel

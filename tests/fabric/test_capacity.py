@@ -6,17 +6,15 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from gxsim.fabric.capacity import COMMIT, stage_limits, without_faults
+from gxsim.fabric.capacity import COMMIT, cost_range, stage_limits, without_faults
 from gxsim.fabric.capacity_tables import limit_table, stage_capacities
 from gxsim.fabric.channel import Channel, TransactionSpan, poisson_arrivals
 from gxsim.fabric.leader_terms import LeaderTerms
 from gxsim.fabric.peer_speed import CFS_PERIOD_S, speed_at
 from gxsim.fabric.peers import Peers
-from gxsim.fabric.pipeline import Pipeline, simulate_transactions
-from gxsim.fabric.ranges import cost_range
+from gxsim.fabric.pipeline import Pipeline, Slots, simulate_transactions
 from gxsim.fabric.resources import PeerResources
 from gxsim.fabric.saturation import run_load_test, saturation_sweep
-from gxsim.fabric.slots import Slots
 from tests.reference import ledger as reference
 from tests.support.cases.ledger import MAINNET, cpus, mainnet_channel
 

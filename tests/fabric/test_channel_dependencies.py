@@ -11,8 +11,8 @@ from gxsim.analysis.questions.scenario.result import Result
 from gxsim.analysis.questions.scenario.simulate import simulate
 from gxsim.fabric.channel import Channel, poisson_arrivals
 from gxsim.fabric.connections import Pick, Server, ServerPool
-from gxsim.fabric.delivery import gossip_pull_s, simulate_deliver_streams
 from gxsim.fabric.inputs import input_table
+from gxsim.fabric.peers import gossip_pull_s, simulate_deliver_streams
 from gxsim.fabric.pipeline import simulate_transactions
 from gxsim.fabric.series import LedgerSeries, ledger_series
 from gxsim.fabric.submitters import filter_by_path_health

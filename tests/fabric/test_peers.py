@@ -9,15 +9,15 @@ from hypothesis import strategies as st
 
 from gxsim.fabric.channel import Channel, poisson_arrivals
 from gxsim.fabric.connections import Pick, Server
-from gxsim.fabric.delivery import (
+from gxsim.fabric.leader_terms import LeaderTerms
+from gxsim.fabric.peers import (
+    Peers,
     elect_leader_peers,
     gossip_push_s,
     poll_blocks_s,
     pull_windows,
     simulate_deliver_streams,
 )
-from gxsim.fabric.leader_terms import LeaderTerms
-from gxsim.fabric.peers import Peers
 from gxsim.fabric.series import LedgerSeries, ledger_series
 from gxsim.fabric.tables import peer_table
 from gxsim.model.spec.ledger import Ledger, LedgerCosts, LedgerPatience

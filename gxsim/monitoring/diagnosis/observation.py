@@ -9,8 +9,7 @@ from typing import NamedTuple
 
 from gxsim.model.prometheus.labels import Labels
 from gxsim.model.prometheus.prometheus import MonitoringSetup, Prometheus, PrometheusRule, RuleGroup
-from gxsim.monitoring.alertmanager.missed_routes import find_missed_receivers
-from gxsim.monitoring.alertmanager.notifications import Delivery, deliveries, sent_labels
+from gxsim.monitoring.alertmanager.notifications import Delivery, deliveries, find_missed_receivers, sent_labels
 from gxsim.monitoring.base.run import MonitoredRun
 from gxsim.monitoring.promql.engine import PromQLEngine
 from gxsim.monitoring.rules.alert_states import Activation, RuleEvaluation

@@ -11,14 +11,20 @@ from gxsim.model.prometheus.alert_verdicts import ERROR, FIRING, MISSES, PROMETH
 from gxsim.model.prometheus.labels import Labels
 from gxsim.model.prometheus.prometheus import PrometheusRule
 from gxsim.model.spec.expectation import ALERT_METRICS
-from gxsim.monitoring.diagnosis.attribution import FiringIndex, Replay, UnconfirmedCause, attribute_firings
+from gxsim.monitoring.diagnosis.attribution import (
+    FiringIndex,
+    ObservedFailure,
+    Replay,
+    UnconfirmedCause,
+    attribute_firings,
+    find_failures,
+)
 from gxsim.monitoring.diagnosis.corrections import Correction, find_correction
-from gxsim.monitoring.diagnosis.failures import ObservedFailure, find_failures
 from gxsim.monitoring.diagnosis.known_metrics import explain_unknown, may_fire_on_unsimulated_absence, scraped_selectors
-from gxsim.monitoring.diagnosis.late_alerts import explain_late
 from gxsim.monitoring.diagnosis.not_firing import (
     NotFiringReason,
     explain_dropped,
+    explain_late,
     explain_not_firing,
     explain_over_limit,
     explain_unscraped,

@@ -16,7 +16,6 @@ from gxsim.monitoring.base.addresses import pod_template
 from gxsim.monitoring.base.exporter import NONE, Exporter, ExposedSeries, MetricFunction, ScrapeEndpoint
 from gxsim.monitoring.base.run import MonitoredRun
 from gxsim.monitoring.base.signals import HISTORY_S, Signal, combine, constant, counter
-from gxsim.monitoring.exporters.cpu_usage import ASSUMED_CPU, node_cores, node_cpu, wanted_cores
 from gxsim.monitoring.exporters.hosts import (
     boots_s,
     cap,
@@ -27,7 +26,16 @@ from gxsim.monitoring.exporters.hosts import (
 )
 from gxsim.monitoring.exporters.kube_state.families import snapshot_s
 from gxsim.monitoring.exporters.kubelet import has_sandbox, kubelet_answers
-from gxsim.monitoring.exporters.memory_usage import ASSUMED_MEMORY, capacity_bytes, node_bytes, pod_bytes
+from gxsim.monitoring.exporters.usage import (
+    ASSUMED_CPU,
+    ASSUMED_MEMORY,
+    capacity_bytes,
+    node_bytes,
+    node_cores,
+    node_cpu,
+    pod_bytes,
+    wanted_cores,
+)
 from gxsim.monitoring.promql.series import Floats
 
 PERIOD_S = 0.1  # CPUCFSQuotaPeriod in pkg/kubelet/apis/config/v1beta1/defaults.go

@@ -1,5 +1,10 @@
-"""The flow of transactions through a Fabric channel, from the ledger simulation or else from a fluid queue model."""
+"""The flow of transactions through a Fabric channel, from the ledger simulation or else from a fluid queue model.
 
+The endorsement load, commit time and gossip messages of each peer follow from it.
+"""
+
+from collections.abc import Iterable, Sequence
+from functools import partial
 from typing import NamedTuple
 
 import numpy as np
@@ -7,7 +12,8 @@ import numpy as np
 from gxsim.fabric.assembly import build_channel, writing_path_windows
 from gxsim.fabric.capacity import COMMIT, PROJECTOR, stage_limits, without_faults
 from gxsim.fabric.channel import Channel
-from gxsim.fabric.peer_speed import PeerSpeed, speed_at
+from gxsim.fabric.peer_speed import PeerSpeed, SpeedHistory, build_speed_history, speed_at
+from gxsim.fabric.peers import pull_windows
 from gxsim.fabric.series import LedgerSeries
 from gxsim.model.base.table import SOONEST_S
 from gxsim.model.spec.ledger import Ledger
@@ -16,6 +22,7 @@ from gxsim.monitoring.base.run import MonitoredRun
 from gxsim.monitoring.base.signals import (
     ALWAYS,
     HISTORY_S,
+    NEVER,
     Signal,
     all_of,
     combine,
@@ -25,10 +32,18 @@ from gxsim.monitoring.base.signals import (
     step_signal,
     sum_signals,
 )
+from gxsim.monitoring.promql.series import Floats
 from gxsim.simulation.dependencies.delays import node_delays
+from gxsim.util.kernels.uptime import Windows
 
 UNLIMITED_RATE = 1e9  # Per second. Stands for a stage that takes no time and clears a backlog at once.
 MIN_BACKLOG = 0.5  # From this much fluid on, a queue more likely than not holds a transaction.
+# Defaults of peer.gossip in Fabric's sampleconfig/core.yaml. A Model may set pullInterval.
+PUSH_FAN_OUT, PULL_FAN_OUT = 3, 3  # propagatePeerNum, pullPeerNum
+ALIVE_S, STATE_INFO_S = 5.0, 4.0  # aliveTimeInterval; publishStateInfoInterval and requestStateInfoInterval
+MESSAGES_PER_PULL = (
+    2  # Messages per pull that finds nothing new: a peer sends one request and, on average, one response.
+)
 
 
 class ChannelFlow(NamedTuple):
@@ -208,3 +223,127 @@ def _simulated_flow(series: LedgerSeries, fluid: ChannelFlow) -> ChannelFlow:
         outbox=step_signal(series.time_s, series.outbox),
         projector_lag_s=step_signal(series.time_s, series.projector_lag_s),
     )
+
+
+class PeerWork(NamedTuple):
+    """The *proposals* per second that a peer receives, and the time that it takes to commit a validated block."""
+
+    proposals: Signal
+    commit_s: Signal
+
+
+def compute_peer_work(flow: ChannelFlow) -> list[PeerWork]:
+    """Return the work of each peer, in the order of the ledger's peers."""
+    channel, paces = flow.channel, build_speed_history(flow.channel)
+    return [
+        PeerWork(
+            product(flow.submitted, _proposal_share(channel, paces, peer)), _commit_s(paces, peer, flow.block_size)
+        )
+        for peer in channel.ledger.peers
+    ]
+
+
+def _proposal_share(channel: Channel, paces: SpeedHistory, peer: str) -> Signal:
+    """Return the fraction of all proposals that *peer* receives. *paces* holds the channel's speeds over time.
+
+    The running peers of an organisation share its proposals in proportion to their CPUs.
+    """
+    organisation = channel.ledger.peers[peer]
+    peers = channel.ledger.endorsers.get(organisation, ())
+    if peer not in peers:
+        return NEVER
+    cpus = {name: _working_cpus(channel, name, paces.times_s.tolist()) for name in peers}
+    share = combine(
+        lambda peer_cpus, all_cpus: peer_cpus / np.where(all_cpus > 0, all_cpus, 1.0),
+        cpus[peer],
+        sum_signals(cpus.values()),
+    )
+    return product(share, step_signal(paces.times_s, [pace.asked[organisation] for pace in paces.paces]))
+
+
+def _working_cpus(channel: Channel, peer: str, times_s: list[float]) -> Signal:
+    """Return the CPUs of *peer* while it is up, sampled at *times_s*."""
+    cpus = step_signal(times_s, [channel.peer_resources(peer, time_s).cpus for time_s in times_s])
+    return product(cpus, interval_signal(channel.up[peer]))
+
+
+def _commit_s(paces: SpeedHistory, peer: str, block_size: Signal) -> Signal:
+    """Return the time that *peer* takes to commit a block of *block_size* transactions."""
+    peer_paces = [pace.peers[peer] for pace in paces.paces]
+    per_transaction_s = step_signal(paces.times_s, [pace.commit_s for pace in peer_paces])
+    return sum_signals(
+        [step_signal(paces.times_s, [pace.block_s for pace in peer_paces]), product(block_size, per_transaction_s)]
+    )
+
+
+def messages_sent(channels: Sequence[tuple[ChannelFlow, str]]) -> Signal:
+    """Return the messages per second of a peer, given the flow and its Service name in each of its *channels*.
+
+    Alive messages and pulls of members and identities are sent once for all channels (gossip/gossip/gossip_impl.go).
+    """
+    own_names = {peer for _, peer in channels}
+    known = {name: up for flow, _ in channels for name, up in flow.channel.up.items() if name not in own_names}
+    others, pull_s = _count_up(known.values()), min(flow.channel.ledger.patience.pull_s for flow, _ in channels)
+    process_rate = combine(
+        lambda count: _broadcast_messages(count) / ALIVE_S + 2 * MESSAGES_PER_PULL * _pull_targets(count) / pull_s,
+        others,
+    )
+    return sum_signals([process_rate, *(_channel_rate(flow, peer) for flow, peer in channels)])
+
+
+def _channel_rate(flow: ChannelFlow, peer: str) -> Signal:
+    """Return the messages per second of *peer* for one channel, including those within its organisation.
+
+    It publishes its height when that changes, and pulls the heights of the others (gossip/gossip/channel/channel.go).
+    """
+    channel = flow.channel
+    others = _count_up(up for name, up in channel.up.items() if name != peer)
+    published = combine(partial(np.minimum, 1 / STATE_INFO_S), flow.blocks)
+    asked = combine(lambda count: MESSAGES_PER_PULL * _pull_targets(count) / STATE_INFO_S, others)
+    return sum_signals(
+        [product(published, combine(_broadcast_messages, others)), asked, _organisation_rate(flow, peer)]
+    )
+
+
+def _organisation_rate(flow: ChannelFlow, peer: str) -> Signal:
+    """Return the messages per second with which *peer* pushes and pulls blocks within its organisation.
+
+    A peer without blocks to pass on does not answer pulls (gossip/gossip/algo/pull.go).
+    """
+    channel, ledger = flow.channel, flow.channel.ledger
+    colleagues = (
+        name for name, organisation in ledger.peers.items() if organisation == ledger.peers[peer] and name != peer
+    )
+    others = _count_up(channel.up[name] for name in colleagues)
+    pulls = combine(_pull_targets, others).scaled((MESSAGES_PER_PULL if ledger.gossip else 1) / ledger.patience.pull_s)
+    if not ledger.gossip:
+        return pulls
+    from_orderers = interval_signal(pull_windows(ledger, channel.up)[peer])
+    return sum_signals([pulls, product(flow.blocks, combine(_pushed_blocks, others, from_orderers))])
+
+
+def _count_up(windows: Iterable[Windows]) -> Signal:
+    """Count the peers that are up, given the uptime *windows* of each."""
+    return sum_signals(map(interval_signal, windows))
+
+
+def _pull_targets(others: Floats) -> Floats:
+    """Return how many of *others* further peers a peer contacts in each pull."""
+    return np.minimum(others, PULL_FAN_OUT)
+
+
+def _broadcast_messages(others: Floats) -> Floats:
+    """Return the messages that a peer sends when it and *others* further peers each broadcast one.
+
+    It forwards their messages, but not to the sender.
+    """
+    return np.minimum(others, PUSH_FAN_OUT) + others * np.clip(others - 1, 0, PUSH_FAN_OUT)
+
+
+def _pushed_blocks(others: Floats, from_orderers: Floats) -> Floats:
+    """Return how many of the *others* peers in its organisation a peer pushes each block to, on average.
+
+    *from_orderers* is above 0 while it gets its blocks from the orderers. Otherwise the peer that sent the block is
+    removed from the recipients (removeSelfLoop).
+    """
+    return np.minimum(others, PUSH_FAN_OUT) * np.where(from_orderers > 0, 1.0, 1 - 1 / others.clip(min=1))

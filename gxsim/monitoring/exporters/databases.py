@@ -22,9 +22,9 @@ from gxsim.monitoring.base.signals import (
     step_signal,
     sum_signals,
 )
+from gxsim.monitoring.exporters.calls import call_rates
 from gxsim.monitoring.exporters.exported_databases import DATABASES, DatabaseEngine, find_database
 from gxsim.monitoring.exporters.requests import steps_by_pod
-from gxsim.monitoring.exporters.simulated_calls import call_rates
 from gxsim.monitoring.scrape.reachability import Destination
 from gxsim.simulation.dependencies.graph import service_vertex
 from gxsim.simulation.storage.contents import pvc_data_growth

@@ -23,14 +23,14 @@ from gxsim.monitoring.exporters.components import (
     component_runs,
     restarts_s,
 )
-from gxsim.monitoring.exporters.disk_usage import (
+from gxsim.monitoring.exporters.hosts import event_counter, node_metric, pods_ever_on
+from gxsim.monitoring.exporters.usage import (
     ASSUMED_BYTES,
     ASSUMED_INODES,
     FileSystem,
     network_file_system,
     node_file_system,
 )
-from gxsim.monitoring.exporters.hosts import event_counter, node_metric, pods_ever_on
 
 TOKEN_CACHE_S = 120.0  # CacheTTL of Authentication.Webhook in pkg/kubelet/apis/config/v1beta1/defaults.go
 

@@ -23,16 +23,15 @@ from gxsim.monitoring.base.signals import (
     step_signal,
     sum_signals,
 )
+from gxsim.monitoring.exporters.calls import BOUNDS_S
 from gxsim.monitoring.exporters.histograms import Observations, histogram
 from gxsim.monitoring.exporters.requests import is_application
-from gxsim.monitoring.exporters.simulated_calls import BOUNDS_S
 from gxsim.simulation.dependencies.graph import CHANNEL, Vertex, group_vertex, service_vertex
 from gxsim.simulation.raft.profiles import group_profile
 from gxsim.simulation.results.consensus import LEADERS
 
 if TYPE_CHECKING:
-    from gxsim.monitoring.exporters.channel_flow import ChannelFlow
-    from gxsim.monitoring.exporters.peer_work import PeerWork
+    from gxsim.monitoring.exporters.channel_flow import ChannelFlow, PeerWork
 
 PEER, ORDERER, SUBMITTER, PROJECTOR = "peer", "orderer", "submitter", "projector"
 COMMIT_BOUNDS_S = (0.005, 0.01, 0.015, 0.05, 0.1, 1, 10)  # blockProcessingTimeOpts in core/ledger/kvledger/metrics.go
@@ -57,7 +56,9 @@ def _flow(run: MonitoredRun, member: ChannelMember) -> ChannelFlow:
 
 
 def _peer_work_by_name(run: MonitoredRun, name: str) -> list[PeerWork]:
-    from gxsim.monitoring.exporters.peer_work import compute_peer_work  # Imported late: most clusters have no channel.
+    from gxsim.monitoring.exporters.channel_flow import (
+        compute_peer_work,
+    )  # Imported late: most clusters have no channel.
 
     return compute_peer_work(run.cached(_flow_by_name, name))
 
@@ -157,7 +158,7 @@ def _commits(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[Observatio
 
 def _gossip(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedSeries]:
     """Yield the counter of gossip messages that a peer sends in all its channels."""
-    from gxsim.monitoring.exporters.gossip import messages_sent  # Imported late: most clusters have no channel.
+    from gxsim.monitoring.exporters.channel_flow import messages_sent  # Imported late: most clusters have no channel.
 
     members = run.cached(_members)[PEER, endpoint.pod]
     rate = messages_sent([(_flow(run, member), list(member.ledger.peers)[member.peer]) for member in members])

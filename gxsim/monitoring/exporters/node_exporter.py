@@ -14,8 +14,6 @@ from gxsim.model.prometheus.prometheus import NODE_EXPORTER
 from gxsim.monitoring.base.exporter import Exporter, ExposedSeries, MetricFunction, ScrapeEndpoint
 from gxsim.monitoring.base.run import MonitoredRun
 from gxsim.monitoring.base.signals import Signal, combine, constant, counter, sum_signals
-from gxsim.monitoring.exporters.cpu_usage import ASSUMED_CPU, node_cores, node_cpu
-from gxsim.monitoring.exporters.disk_usage import ASSUMED_BYTES, ASSUMED_INODES, FileSystem, node_file_system
 from gxsim.monitoring.exporters.hosts import (
     NodeSignal,
     boots_s,
@@ -27,7 +25,18 @@ from gxsim.monitoring.exporters.hosts import (
     pulse,
     start_time,
 )
-from gxsim.monitoring.exporters.memory_usage import ASSUMED_MEMORY, capacity_bytes, node_bytes
+from gxsim.monitoring.exporters.usage import (
+    ASSUMED_BYTES,
+    ASSUMED_CPU,
+    ASSUMED_INODES,
+    ASSUMED_MEMORY,
+    FileSystem,
+    capacity_bytes,
+    node_bytes,
+    node_cores,
+    node_cpu,
+    node_file_system,
+)
 from gxsim.simulation.raft.profiles import PROFILES
 
 ROOT = {"device": "/dev/sda1", "fstype": "ext4", "mountpoint": "/"}

@@ -1,12 +1,14 @@
-"""Prometheus's own metrics as its mixin reads them, and the helpers that Alertmanager and the operator share."""
+"""The metrics of Prometheus, Alertmanager, their operator and its config-reloader, as far as their mixins read them."""
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 import numpy as np
 
+from gxsim.kube.state import PHASE_RUNNING
+from gxsim.model.k8s.pod import Container
 from gxsim.model.prometheus.prometheus import ALERTMANAGER, PROMETHEUS, Prometheus
 from gxsim.monitoring.base.addresses import join_host_port, pod_ip
-from gxsim.monitoring.base.exporter import NONE, Exporter, ExposedSeries, ScrapeEndpoint
+from gxsim.monitoring.base.exporter import NONE, Exporter, ExposedSeries, MetricFunction, ScrapeEndpoint
 from gxsim.monitoring.base.processes import PORTS, endpoint_at_port
 from gxsim.monitoring.base.run import MonitoredRun
 from gxsim.monitoring.base.signals import ALWAYS, HISTORY_S, Signal, all_of, constant, counter, step_signal, sum_signals
@@ -17,9 +19,12 @@ from gxsim.monitoring.scrape.replicas import workload_pods
 from gxsim.monitoring.scrape.targets import list_targets, listed_for_pod, resolve_target
 
 RETRY_RATE = 1 / 45  # An informer retries every 30 to 60 s (NewReflectorWithOptions in client-go tools/cache).
+CLUSTER_PORT = 9094  # The default of --cluster.listen-address.
+CONTROLLERS = ("alertmanager", "prometheus")
+WATCH_RATE = 1 / 450  # A watch lasts 5 to 10 minutes (defaultMinWatchTimeout in client-go tools/cache/reflector.go).
 
 
-def process_counter(run: MonitoredRun, endpoint: ScrapeEndpoint, rate: Signal) -> Signal:
+def _process_counter(run: MonitoredRun, endpoint: ScrapeEndpoint, rate: Signal) -> Signal:
     """Return a counter that increases by *rate* per second and resets when the process at *endpoint* restarts."""
     return counter(rate, _starts_s(run, endpoint))
 
@@ -97,7 +102,7 @@ def _notifications(run: MonitoredRun, endpoint: ScrapeEndpoint, *, failed: bool)
     """Yield the counter of alerts sent to each Alertmanager or, with *failed*, of those that failed."""
     for address, (is_listed, answers) in run.cached(_alertmanagers, endpoint.prometheus, endpoint.pod).items():
         counts = all_of(is_listed, answers.scaled(-1.0, 1.0)) if failed else is_listed
-        signal = process_counter(run, endpoint, counts.scaled(SEND_RATE)).during(is_listed)
+        signal = _process_counter(run, endpoint, counts.scaled(SEND_RATE)).during(is_listed)
         yield ExposedSeries({"alertmanager": f"http://{address}/api/v2/alerts"}, signal)
 
 
@@ -106,12 +111,12 @@ def _discovery_failures(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator
     jobs = endpoint.prometheus.jobs if endpoint.prometheus else ()
     watches = any(discovery.role != "static" for job in jobs for discovery in job.discoveries)
     fails = reaches_api_server(run, endpoint.pod).scaled(-1.0, 1.0)
-    yield ExposedSeries({}, process_counter(run, endpoint, fails.scaled(RETRY_RATE if watches else 0.0)))
+    yield ExposedSeries({}, _process_counter(run, endpoint, fails.scaled(RETRY_RATE if watches else 0.0)))
 
 
 def _appended(run: MonitoredRun, endpoint: ScrapeEndpoint) -> list[ExposedSeries]:
     """Return the counter of ingested samples, which grows at the assumed SAMPLE_RATE."""
-    return [ExposedSeries({"type": "float"}, process_counter(run, endpoint, constant(SAMPLE_RATE)))]
+    return [ExposedSeries({"type": "float"}, _process_counter(run, endpoint, constant(SAMPLE_RATE)))]
 
 
 def _rules(run: MonitoredRun, endpoint: ScrapeEndpoint) -> list[ExposedSeries]:
@@ -153,4 +158,96 @@ PROMETHEUS_SERVER = Exporter(
         "prometheus_notifications_*_total": "one alert, such as Watchdog, is sent every minute",
         "prometheus_sd_kubernetes_failures_total": "the Prometheus version exposes this counter",
     },
+)
+
+
+def _peers(run: MonitoredRun, endpoint: ScrapeEndpoint) -> dict[int, Signal]:
+    """Map each other pod of the StatefulSet to a signal that is 1 while it is reachable.
+
+    Pods of other workload kinds do not form a cluster.
+    """
+    local_health = run.health.intrinsic
+    if endpoint.pod == NONE or local_health.pod_workloads[endpoint.pod].kind != "StatefulSet":
+        return {}
+    others = (pod for pod in local_health.pods(local_health.pod_workloads[endpoint.pod]) if pod != endpoint.pod)
+    return {pod: reaches(run, endpoint.pod, ScrapeEndpoint(pod=pod, port=CLUSTER_PORT)) for pod in others}
+
+
+def _members(run: MonitoredRun, endpoint: ScrapeEndpoint) -> list[ExposedSeries]:
+    """Count the members of the Alertmanager cluster that this pod can reach, including itself."""
+    return [ExposedSeries({}, sum_signals([ALWAYS, *_peers(run, endpoint).values()]))]
+
+
+def _failed_peers(run: MonitoredRun, endpoint: ScrapeEndpoint) -> list[ExposedSeries]:
+    """Count the peers that are Running but unreachable."""
+    failed = (
+        all_of(run.column("pod_exists", pod), run.column_in("pod_phase", pod, PHASE_RUNNING), reached.scaled(-1.0, 1.0))
+        for pod, reached in _peers(run, endpoint).items()
+    )
+    return [ExposedSeries({}, sum_signals(failed))]
+
+
+ALERTMANAGER_SERVER = Exporter(
+    name="Alertmanager",
+    serves=lambda run, endpoint: endpoint.process == ALERTMANAGER and endpoint.path.endswith("/metrics"),
+    metrics={
+        "alertmanager_cluster_failed_peers": _failed_peers,
+        "alertmanager_cluster_members": _members,
+        "alertmanager_config_hash": constant_metric(1),
+        "alertmanager_config_last_reload_successful": constant_metric(1),
+        "process_start_time_seconds": process_start_time,
+    },
+    not_simulated={
+        "alertmanager_config_hash": "configuration drift between replicas",
+        "alertmanager_config_last_reload_successful": "failed configuration reloads",
+        "alertmanager_notifications_*": "receiver failures",
+    },
+    assumptions={
+        "alertmanager_cluster_*": ("the pods of one StatefulSet form the cluster and detect a failed peer immediately")
+    },
+)
+
+
+def _runs_image(name: str) -> Callable[[MonitoredRun, ScrapeEndpoint], bool]:
+    """Build a predicate that is True for endpoints whose image name ends with *name*."""
+    return lambda run, endpoint: Container(name="", image=endpoint.image).image_name.endswith(name)
+
+
+def _operations_counter(healthy_rate: float) -> MetricFunction:
+    """Build a counter that increases by *healthy_rate*, or at the retry rate while the API server is unreachable."""
+
+    def metric(run: MonitoredRun, endpoint: ScrapeEndpoint) -> list[ExposedSeries]:
+        rate = reaches_api_server(run, endpoint.pod).scaled(healthy_rate - RETRY_RATE, RETRY_RATE)
+        return [ExposedSeries({"controller": name}, _process_counter(run, endpoint, rate)) for name in CONTROLLERS]
+
+    return metric
+
+
+OPERATOR_METRICS = Exporter(
+    name="Prometheus operator",
+    serves=_runs_image("prometheus-operator"),
+    metrics={
+        "process_start_time_seconds": process_start_time,
+        "prometheus_operator_list_operations_failed_total": _operations_counter(0.0),
+        "prometheus_operator_list_operations_total": _operations_counter(0.0),
+        "prometheus_operator_ready": constant_metric(1, controller="prometheus"),
+        "prometheus_operator_watch_operations_failed_total": _operations_counter(0.0),
+        "prometheus_operator_watch_operations_total": _operations_counter(WATCH_RATE),
+    },
+    not_simulated={
+        "prometheus_operator_managed_resources": "objects that the operator rejects",
+        "prometheus_operator_node_address_lookup_errors_total": "nodes without an address",
+        "prometheus_operator_ready": "operator startup",
+        "prometheus_operator_reconcile_*": "operator reconciliation",
+        "prometheus_operator_status_update_*": "operator reconciliation",
+        "prometheus_operator_syncs": "operator reconciliation",
+    },
+    assumptions={"prometheus_operator_*_operations_*": "both lists and watches fail while the API server is down"},
+)
+
+CONFIG_RELOADER = Exporter(
+    name="config-reloader",
+    serves=_runs_image("prometheus-config-reloader"),
+    metrics={"process_start_time_seconds": process_start_time, "reloader_last_reload_successful": constant_metric(1)},
+    not_simulated={"reloader_last_reload_successful": "failed configuration reloads"},
 )

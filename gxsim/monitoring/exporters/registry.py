@@ -1,7 +1,6 @@
 """The list of all exporters that gxsim simulates."""
 
 from gxsim.monitoring.base.exporter import Exporter
-from gxsim.monitoring.exporters.alertmanager import ALERTMANAGER_SERVER
 from gxsim.monitoring.exporters.api_server import API_SERVER_METRICS
 from gxsim.monitoring.exporters.blackbox import BLACKBOX
 from gxsim.monitoring.exporters.cadvisor import CADVISOR
@@ -13,11 +12,14 @@ from gxsim.monitoring.exporters.kube_state.server import KUBE_STATE_OBJECTS, KUB
 from gxsim.monitoring.exporters.kubelet import KUBELET_METRICS, KUBELET_PROBES
 from gxsim.monitoring.exporters.ledgers import LEDGER_EXPORTERS
 from gxsim.monitoring.exporters.node_exporter import NODE_METRICS
-from gxsim.monitoring.exporters.prometheus import PROMETHEUS_SERVER
-from gxsim.monitoring.exporters.prometheus_operator import CONFIG_RELOADER, OPERATOR_METRICS
-from gxsim.monitoring.exporters.queries import QUERY_METRICS
+from gxsim.monitoring.exporters.prometheus import (
+    ALERTMANAGER_SERVER,
+    CONFIG_RELOADER,
+    OPERATOR_METRICS,
+    PROMETHEUS_SERVER,
+)
 from gxsim.monitoring.exporters.replication import REPLICATION_METRICS
-from gxsim.monitoring.exporters.requests import HTTP_METRICS
+from gxsim.monitoring.exporters.requests import HTTP_METRICS, QUERY_METRICS
 
 EXPORTERS: tuple[Exporter, ...] = (
     PROMETHEUS_SERVER,

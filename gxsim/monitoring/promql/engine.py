@@ -16,9 +16,8 @@ from gxsim.monitoring.promql.label_functions import absent_labels
 from gxsim.monitoring.promql.operators import apply_binary
 from gxsim.monitoring.promql.range_functions import range_functions
 from gxsim.monitoring.promql.runs import RangeWindows, RunTable
-from gxsim.monitoring.promql.selection import HistogramHandling, SelectedSeries, SelectorCache
 from gxsim.monitoring.promql.series import Bools, Floats, Ints, NotSupported, QueryError, TimeSeries, Vectors
-from gxsim.monitoring.promql.store import SeriesStore
+from gxsim.monitoring.promql.store import HistogramHandling, SelectedSeries, SelectorCache, SeriesStore
 from gxsim.monitoring.promql.syntax import (
     COMPARISONS,
     Aggregation,

@@ -7,9 +7,9 @@ from functools import partial
 from gxsim.analysis.questions.scenario.result import Result
 from gxsim.analysis.questions.scenario.traffic_problems import Tables, format_rate
 from gxsim.fabric.backlog import IDLE, STALLED
+from gxsim.fabric.capacity import has_unconfirmed_latency
 from gxsim.fabric.capacity_tables import LEDGER_LIMIT, StageCapacityRow
 from gxsim.fabric.inputs import LEDGER_INPUTS
-from gxsim.fabric.ranges import has_unconfirmed_latency
 from gxsim.fabric.saturation import LoadTestRow
 from gxsim.fabric.series import LedgerSeries
 from gxsim.fabric.tables import (

@@ -10,13 +10,10 @@ from gxsim.errors import ScenarioError
 from gxsim.loader.case import load_case
 from gxsim.model.prometheus.labels import to_labels
 from gxsim.model.prometheus.prometheus import Alertmanager, Prometheus, PrometheusRule, WorkloadName
-from gxsim.monitoring.alertmanager.dispatch import AlertmanagerProcess, dispatch
-from gxsim.monitoring.alertmanager.missed_routes import find_missed_receivers
-from gxsim.monitoring.alertmanager.notifications import deliveries
-from gxsim.monitoring.alertmanager.posted_alerts import AlertPost
+from gxsim.monitoring.alertmanager.dispatch import AlertmanagerProcess, AlertPost, dispatch
+from gxsim.monitoring.alertmanager.notifications import deliveries, find_missed_receivers
 from gxsim.monitoring.base.spans import NEVER
-from gxsim.monitoring.config.alert_matchers import parse_matchers
-from gxsim.monitoring.config.alertmanager_configuration import routing_from_mapping
+from gxsim.monitoring.config.alertmanager_configuration import parse_matchers, routing_from_mapping
 from gxsim.monitoring.rules.alert_states import Activation, RuleEvaluation
 from gxsim.monitoring.scraper import scrape_run
 from tests.support.paths import TESTS

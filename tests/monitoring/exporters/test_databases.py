@@ -6,7 +6,7 @@ import yaml
 from gxsim.analysis.questions.scenario.monitored import simulate_for_monitoring
 from gxsim.loader.case import load_case
 from gxsim.monitoring.exporters.databases import DATABASE_EXPORTERS
-from gxsim.monitoring.exporters.queries import QUERY_METRICS
+from gxsim.monitoring.exporters.requests import QUERY_METRICS
 from tests.support.cases.monitoring import endpoint_of
 from tests.support.small_runs import app, node, write
 

@@ -8,7 +8,7 @@ import pytest
 
 from gxsim.analysis.questions.scenario.result import Result
 from gxsim.monitoring.base.run import MonitoredRun
-from gxsim.monitoring.diagnosis.failures import find_failures
+from gxsim.monitoring.diagnosis.attribution import find_failures
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.raft.lost_voters import DISK_ERASED, VOTER_LOST
 from tests.support.small_runs import Object, app, node, run

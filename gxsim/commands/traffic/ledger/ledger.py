@@ -26,8 +26,8 @@ from gxsim.errors import Argument, ScenarioError
 from gxsim.fabric.caliper import CaliperReport, read_report
 from gxsim.fabric.caliper_fit import CaliperFit, fit_report
 from gxsim.fabric.capacity_tables import LEDGER_LIMIT
-from gxsim.fabric.elections import election_table
 from gxsim.fabric.inputs import LEDGER_INPUTS
+from gxsim.fabric.interruptions import election_table
 from gxsim.fabric.run_metrics import channel_metrics
 from gxsim.fabric.saturation import DURATION_S, LoadTestRow, saturation_sweep
 from gxsim.fabric.tables import get_channel_row

@@ -8,11 +8,12 @@ import numpy as np
 
 from gxsim.kube.apiserver.pod_requests import qos_class
 from gxsim.kube.state import PHASES
+from gxsim.kube.state.columns import LONG_AGO_S
 from gxsim.model.k8s.pod import Container
 from gxsim.monitoring.base.addresses import node_ip, pod_ip
 from gxsim.monitoring.base.exporter import ExposedSeries
-from gxsim.monitoring.base.signals import ALWAYS, Signal, all_of, constant, since
-from gxsim.monitoring.exporters.kube_state import pod_times
+from gxsim.monitoring.base.signals import ABSENT, ALWAYS, HISTORY_S, Signal, all_of, constant, since, step_signal
+from gxsim.monitoring.exporters.hosts import rising_edges_s
 from gxsim.monitoring.exporters.kube_state.families import (
     MetricFamily,
     Sample,
@@ -22,6 +23,7 @@ from gxsim.monitoring.exporters.kube_state.families import (
     object_labels,
     owner_labels,
     resource_samples,
+    snapshot_s,
     unix_s,
 )
 from gxsim.monitoring.exporters.kube_state.pod_status import (
@@ -32,9 +34,11 @@ from gxsim.monitoring.exporters.kube_state.pod_status import (
     PodHistory,
     pod_histories,
 )
+from gxsim.monitoring.promql.series import Floats
 
 QOS_CLASSES = ("BestEffort", "Burstable", "Guaranteed")
 PodMetric = Callable[[PodHistory], Iterable[ExposedSeries]]
+ASSUMED_AGE = "a pod without timestamps in the input, such as one from a manifest, is three days old at the start"
 
 
 def _by_node(pod: PodHistory) -> Iterator[tuple[str, Signal]]:
@@ -127,7 +131,7 @@ def _ready(pod: PodHistory) -> Iterator[ExposedSeries]:
 def _started(pod: PodHistory) -> Iterator[ExposedSeries]:
     """Yield the last start time of each container of *pod* in Unix seconds, while it is running or terminated."""
     has_started = any_of_many(_in_state(pod, state) for state in (RUNNING, TERMINATED))
-    return _per_container(pod, pod_times.container_start_time(pod).during(has_started))
+    return _per_container(pod, container_start_time(pod).during(has_started))
 
 
 def _restarts(pod: PodHistory) -> Iterator[ExposedSeries]:
@@ -153,6 +157,63 @@ def _reason_metric(state: str) -> PodMetric:
     return _status_metric(lambda status: [({"reason": status.reason}, 1)] if status.state == state else [])
 
 
+def created_time(pod: PodHistory) -> Signal:
+    """Return the ``creationTimestamp`` of *pod*."""
+    return _latest_time(pod, _created_s(pod), np.empty(0))
+
+
+def scheduled_time(pod: PodHistory) -> Signal:
+    """Return the time at which *pod* was bound to its node."""
+    return _first_time(pod, "scheduled_unix_s", pod.is_bound)
+
+
+def start_time(pod: PodHistory) -> Signal:
+    """Return the ``startTime`` of *pod*, when its kubelet first reported it."""
+    return _first_time(pod, "start_s", all_of(pod.is_bound, pod.is_reported))
+
+
+def ready_time(pod: PodHistory) -> Signal:
+    """Return the time at which *pod* last became Ready. It is absent while the pod is not Ready."""
+    return _latest_time(pod, _before_run_s(pod, "ready_since_unix_s"), rising_edges_s(pod.ready)).during(pod.ready)
+
+
+def container_start_time(pod: PodHistory) -> Signal:
+    """Return the time at which the containers of *pod* last started, as reported by its kubelet."""
+    return _latest_time(pod, _before_run_s(pod, "started_unix_s"), pod.run.container_starts_s(pod.row)).frozen_unless(
+        pod.is_reported
+    )
+
+
+def _input_time_s(pod: PodHistory, field: str) -> float:
+    """Return the timestamp *field* of the input pod in seconds of the run, or -inf if it has none."""
+    return snapshot_s(pod.run, None if pod.input_pod is None else getattr(pod.input_pod, field))
+
+
+def _created_s(pod: PodHistory) -> float:
+    if np.isfinite(input_s := _input_time_s(pod, "created_unix_s")):
+        return input_s
+    created_s = float(pod.run.state.pod_created_s[pod.row])
+    return -HISTORY_S if created_s == LONG_AGO_S else created_s
+
+
+def _before_run_s(pod: PodHistory, field: str) -> float:
+    """Return the timestamp *field* of the input pod in seconds of the run, but not before its creation."""
+    return max(_input_time_s(pod, field), _created_s(pod))
+
+
+def _first_time(pod: PodHistory, field: str, condition: Signal) -> Signal:
+    """Return the time at which *condition* first held. If that was before the run, take it from the input's *field*."""
+    for from_s, _ in condition.intervals():
+        return _latest_time(pod, max(from_s, _created_s(pod)) if from_s > 0 else _before_run_s(pod, field), np.empty(0))
+    return constant(ABSENT)
+
+
+def _latest_time(pod: PodHistory, first_s: float, later_s: Floats) -> Signal:
+    """Return the most recent of *first_s* and *later_s* in Unix seconds. It is absent before *first_s*."""
+    times = step_signal(later_s, [unix_s(pod.run, time_s) for time_s in later_s.tolist()], unix_s(pod.run, first_s))
+    return times.during(since(first_s))
+
+
 def _family(metric: PodMetric) -> MetricFamily:
     """Apply the per-pod *metric* to every pod in focus."""
     return lambda run: (
@@ -172,10 +233,10 @@ _POD_METRICS: dict[str, PodMetric] = {
     "kube_pod_info": _info,
     "kube_pod_labels": lambda pod: [pod.object.series(**object_labels(pod.template.labels))],
     "kube_pod_owner": lambda pod: [pod.object.series(**owner_labels(*pod.controller))],
-    "kube_pod_created": _time_metric(pod_times.created_time),
-    "kube_pod_start_time": _time_metric(pod_times.start_time),
-    "kube_pod_status_ready_time": _time_metric(pod_times.ready_time),
-    "kube_pod_status_scheduled_time": _time_metric(pod_times.scheduled_time),
+    "kube_pod_created": _time_metric(created_time),
+    "kube_pod_start_time": _time_metric(start_time),
+    "kube_pod_status_ready_time": _time_metric(ready_time),
+    "kube_pod_status_scheduled_time": _time_metric(scheduled_time),
     "kube_pod_deletion_timestamp": _deletion,
     "kube_pod_restart_policy": lambda pod: [pod.object.series(type=pod.template.restart_policy)],
     "kube_pod_spec_volumes_persistentvolumeclaims_info": _claims,

@@ -11,24 +11,13 @@ from gxsim.model.prometheus.prometheus import KUBE_STATE_METRICS
 from gxsim.monitoring.base.exporter import NONE, Exporter, ExposedSeries, MetricFunction, ScrapeEndpoint
 from gxsim.monitoring.base.run import MonitoredRun
 from gxsim.monitoring.base.signals import ALWAYS, NEVER, Signal, all_of, combine, counter
-from gxsim.monitoring.exporters.kube_state import (
-    daemon_sets,
-    deployments,
-    jobs,
-    nodes,
-    pods,
-    policies,
-    quotas,
-    services,
-    stateful_sets,
-    volumes,
-)
+from gxsim.monitoring.exporters.kube_state import jobs, nodes, pods, policies, services, volumes, workloads
 from gxsim.monitoring.exporters.kube_state.families import LABEL, MetricFamily, exposed_label, negate
-from gxsim.monitoring.exporters.kube_state.pod_times import ASSUMED_AGE
+from gxsim.monitoring.exporters.kube_state.pods import ASSUMED_AGE
 from gxsim.monitoring.exporters.programs import container_settings, endpoint_settings, flag_value, image_version
 from gxsim.monitoring.scrape.reachability import pod_responds, reaches_api_server
 
-KINDS = (nodes, pods, deployments, stateful_sets, daemon_sets, jobs, policies, quotas, volumes, services)
+KINDS = (nodes, pods, workloads, jobs, policies, volumes, services)
 TELEMETRY_PORT = "8081"  # kube-state-metrics docs/developer/cli-arguments.md
 # The releases that removed a default or a metric, or added a label (kube-state-metrics CHANGELOG.md).
 LABELS_ON_REQUEST, NO_ADDRESS_COUNTS, CONDITION_REASONS, ENDPOINTS_ON_REQUEST = (2, 10), (2, 14), (2, 17), (2, 18)

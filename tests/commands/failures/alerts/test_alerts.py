@@ -15,7 +15,7 @@ from gxsim.analysis.inputs.case import resolve_case
 from gxsim.analysis.questions.scenario.alert_runs import AlertRuns
 from gxsim.cli import app
 from gxsim.commands.report.render import render
-from gxsim.monitoring.alertmanager.missed_routes import find_missed_receivers
+from gxsim.monitoring.alertmanager.notifications import find_missed_receivers
 from gxsim.monitoring.config.alertmanager_configuration import routing_from_mapping
 from gxsim.monitoring.diagnosis.observation import MonitoringObservation
 from gxsim.report.common.document import to_json_types

@@ -18,9 +18,8 @@ from gxsim.fabric.backlog import STALLED, Pause
 from gxsim.fabric.caliper_fit import CAPACITY, MANY_FAILED, CaliperFit
 from gxsim.fabric.capacity import PROJECTOR, SUBMITTER
 from gxsim.fabric.capacity_tables import LEDGER_LIMIT, LedgerLimitRow
-from gxsim.fabric.elections import find_elections, list_leaders
 from gxsim.fabric.inputs import LEDGER_INPUTS
-from gxsim.fabric.interruptions import LedgerInterruption, Stage, find_interruptions
+from gxsim.fabric.interruptions import LedgerInterruption, Stage, find_elections, find_interruptions, list_leaders
 from gxsim.fabric.series import LedgerSeries
 from gxsim.fabric.tables import LEDGER_LATENCY, get_channel_row
 from gxsim.model.base.notes import ABOUT_DELAYS, ABOUT_SERVICES

@@ -7,8 +7,7 @@ import pytest
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.commands.report.render import render
-from gxsim.fabric.elections import list_leaders
-from gxsim.fabric.interruptions import find_interruptions
+from gxsim.fabric.interruptions import find_interruptions, list_leaders
 from gxsim.model.spec.fault import Fault, FaultSelector
 from gxsim.report.sections.channel_grids import LATENCY_CAVEAT, format_latency_range, latency_caveats
 from tests.support import builders

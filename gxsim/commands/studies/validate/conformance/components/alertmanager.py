@@ -9,8 +9,7 @@ from msgspec import Meta, Struct
 from gxsim.commands.studies.validate.conformance.base.record import ConformanceCheck, RecordingFamily, RecordingFormat
 from gxsim.model.prometheus.alertmanager import Routing
 from gxsim.model.prometheus.labels import to_labels
-from gxsim.monitoring.alertmanager.dispatch import AlertmanagerProcess, Notification, attempts_ms, dispatch
-from gxsim.monitoring.alertmanager.posted_alerts import AlertPost
+from gxsim.monitoring.alertmanager.dispatch import AlertmanagerProcess, AlertPost, Notification, attempts_ms, dispatch
 from gxsim.monitoring.base.spans import merge_intervals
 from gxsim.monitoring.config.alertmanager_configuration import routing_from_mapping
 
