@@ -8,7 +8,7 @@ kube-proxy picks the pod.
 """
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
 import numpy as np
 from numpy.typing import NDArray
@@ -54,7 +54,7 @@ def build_channel(ledger: Ledger, history: LeaderHistory, health: Health, delays
     pods[SUBMITTER] = _pod_mask(health.graph.workloads_named(ledger.submitter), health)
     pods[PROJECTOR] = _pod_mask(health.graph.workloads_named(ledger.projector), health)
     inside = {party: mask for party, mask in pods.items() if mask.any()}
-    network = network_delays(ledger, history, inside, timeline, delays_s)
+    delays, open_windows = _network_delays(ledger, history, inside, timeline, delays_s)
     allowed = allowed_routes(ledger, health)
     for name in ledger.endorsers if health.partitions else ():  # the graph knows which peers can reach their chaincode
         endorses = health.up_windows(Vertex(ORGANISATION, ledger.name, name))
@@ -90,8 +90,8 @@ def build_channel(ledger: Ledger, history: LeaderHistory, health: Health, delays
         },
         rate=write_rate(health.model, ledger),
         projector=if_allowed("event", _workload_windows(ledger.projector, health)),
-        delays=network.delays,
-        open={route: if_allowed(route, windows) for route, windows in network.open.items()},
+        delays=delays,
+        open={route: if_allowed(route, windows) for route, windows in open_windows.items()},
         resources=resources,
         selected_peers=() if ledger.event_peer in endorsers else selected,
         sent_to_old_leader=sent_to_old_leader(history, pods[SUBMITTER], timeline),
@@ -122,11 +122,9 @@ def _pod_mask(vertices: list[Vertex], health: Health) -> NDArray:
 
 def _workload_windows(name: str, health: Health) -> Windows:
     """Return the windows in which any workload called *name* is available. An empty name is always available."""
-    return (
-        union_windows([health.up_windows(workload) for workload in health.graph.workloads_named(name)])
-        if name
-        else ALWAYS
-    )
+    if not name:
+        return ALWAYS
+    return union_windows([health.up_windows(workload) for workload in health.graph.workloads_named(name)])
 
 
 def _writable_windows(service: str, health: Health) -> Windows:
@@ -161,28 +159,18 @@ def build_orderers(history: LeaderHistory, timeline: Timeline) -> tuple[Server, 
     )
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class NetworkDelays:
-    """The delay of each route over time, and the windows in which it is ``open``.
-
-    A component without pods is assumed to be outside the cluster but nearby.
-    """
-
-    delays: Mapping[str, StepFunction]
-    open: Mapping[str, Windows]
-
-
-def network_delays(
+def _network_delays(
     ledger: Ledger,
     history: LeaderHistory,
     pods: Mapping[str, NDArray],
     timeline: Timeline,
     delays_s: NDArray,
-) -> NetworkDelays:
-    """Compute the mean one-way delay of each route of *ledger*, updated whenever a pod moves or a link changes.
+) -> tuple[dict[str, StepFunction], dict[str, Windows]]:
+    """Compute the mean one-way delay of each route of *ledger* over time, and the windows in which it is open.
 
     *pods* has a pod mask for the submitter, the projector and each peer that runs in the cluster. *delays_s* holds the
-    one-way delays between nodes, with shape (nodes, nodes).
+    one-way delays between nodes, with shape (nodes, nodes). A component without pods is assumed to be outside the
+    cluster but nearby.
     """
     routes = {f"endorse/{org}": (SUBMITTER, *peers) for org, peers in ledger.endorsers.items()}
     routes |= {f"relay/{org}": (ledger.event_peer, *peers) for org, peers in ledger.endorsers.items()}
@@ -223,7 +211,7 @@ def network_delays(
     if ledger.broadcast == GATEWAY:  # the submitter connects to nothing else
         passes |= {f"endorse/{org}": passes[f"relay/{org}"] for org in ledger.endorsers}
         passes["submit"] = intersect_windows(passes["gateway"], passes["relay"])
-    return NetworkDelays(delays=delays if SUBMITTER in pods else delays | {"submit": relayed}, open=passes)
+    return delays if SUBMITTER in pods else delays | {"submit": relayed}, passes
 
 
 def _locate_orderers(history: LeaderHistory, time_s: float) -> dict[str, tuple[NDArray, NDArray]]:

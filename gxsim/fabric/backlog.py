@@ -61,9 +61,8 @@ class Backlog:
         """Record the sorted arrival and departure times of the next time span."""
         if not len(arrivals_s) and not len(departures_s):
             return
-        order = np.argsort(
-            np.concatenate([departures_s, arrivals_s]), kind="stable"
-        )  # a merge; departures come first on ties
+        # a merge; departures come first on ties
+        order = np.argsort(np.concatenate([departures_s, arrivals_s]), kind="stable")
         positions = np.flatnonzero(order >= len(departures_s))  # number of events before each arrival
         levels = self.level + 1 + 2 * np.arange(len(arrivals_s)) - positions
         bins, first, counts = self._by_bin(arrivals_s)
@@ -125,9 +124,8 @@ class PauseDetector:
         self.pauses: list[Pause] = []
         self._open_stalls: list[int] = []  # indices of the stalls that the channel has not yet recovered from
         self._commit_s = 0.0  # the latest commit
-        self._created_s = np.full(
-            RECENT_COMMANDS + 1, -np.inf
-        )  # the most recently committed commands, then the waiting ones
+        # the most recently committed commands, then the waiting ones
+        self._created_s = np.full(RECENT_COMMANDS + 1, -np.inf)
 
     def record(self, created_s: NDArray, committed_s: NDArray) -> None:
         """Record the sorted creation and commit times of the commands in the next time span."""

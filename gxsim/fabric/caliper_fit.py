@@ -6,7 +6,7 @@ their mean rates. Only throughput is fitted, not latency.
 
 import math
 import re
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from decimal import ROUND_FLOOR, Context
 from functools import partial
@@ -15,9 +15,9 @@ from typing import Annotated, Any
 from gxsim.errors import Argument, ScenarioError
 from gxsim.fabric.caliper import LATENCY_STEP_S, RATE_STEP, CaliperReport, CaliperRound
 from gxsim.fabric.capacity import (
-    BISECTION_STEPS,
     COMMIT,
     StageLimit,
+    bisect_highest,
     commit_latency_s,
     cost_range,
     stage_limits,
@@ -380,26 +380,18 @@ def _assess_load(round_: CaliperRound, channel: Channel) -> RoundAssessment:
             round_, CAPACITY, f"its latency of {human_duration(latency_s)} shows that blocks waited in a queue"
         )
     if has_failures:
-        return RoundAssessment(
-            round_, LOWER_BOUND, "the report does not say whether its transactions failed because of the load"
-        )
-    if config.controller in CLOSED_LOOP:
-        return RoundAssessment(
-            round_, LOWER_BOUND, f"{config.controller} had too few transactions in flight to form a queue"
-        )
-    if is_held_back:
-        return RoundAssessment(
-            round_, LOWER_BOUND, f"Caliper's workers did not reach their {config.rate:,g}/s, and no queue formed"
-        )
-    if has_queue and not config.controller:
-        return RoundAssessment(
-            round_, LOWER_BOUND, "the channel kept up, and only report.html says whether the rate was fixed"
-        )
-    if sent > RATE_TOLERANCE * round_.rate:
-        return RoundAssessment(
-            round_, LOWER_BOUND, "only the wait for its last transactions keeps it below the send rate"
-        )
-    return RoundAssessment(round_, LOWER_BOUND, "the channel kept up with the send rate")
+        evidence = "the report does not say whether its transactions failed because of the load"
+    elif config.controller in CLOSED_LOOP:
+        evidence = f"{config.controller} had too few transactions in flight to form a queue"
+    elif is_held_back:
+        evidence = f"Caliper's workers did not reach their {config.rate:,g}/s, and no queue formed"
+    elif has_queue and not config.controller:
+        evidence = "the channel kept up, and only report.html says whether the rate was fixed"
+    elif sent > RATE_TOLERANCE * round_.rate:
+        evidence = "only the wait for its last transactions keeps it below the send rate"
+    else:
+        evidence = "the channel kept up with the send rate"
+    return RoundAssessment(round_, LOWER_BOUND, evidence)
 
 
 def _has_fallen_behind(round_: CaliperRound, idle_s: float) -> bool:
@@ -455,7 +447,7 @@ class _ScaledChannel:
         """Return the highest cost scale, up to *max_scale*, at which *stage* sustains *rate*."""
         if self.limit(stage, max_scale).rate >= rate:
             return max_scale
-        return _bisect_highest(lambda scale: self.limit(stage, scale).rate >= rate, MIN_SCALE, max_scale)
+        return bisect_highest(lambda scale: self.limit(stage, scale).rate >= rate, MIN_SCALE, max_scale)
 
 
 def _fit_peer_costs(peers: _ScaledChannel, used: RoundAssessment, source: str) -> PeerCosts:
@@ -507,7 +499,8 @@ def _drop_contradicted_costs(
     if that is not enough.
     """
     ledger = peers.channels[peers.index].ledger
-    for fields in _cost_field_subsets(ledger.costs.commit_s, ledger.costs.block_s):
+    configured = tuple(name for name in ("commit_s", "block_s") if getattr(ledger.costs, name) is not None)
+    for fields in ((), *((name,) for name in configured), configured):  # as few as possible
         absent: dict[str, Any] = dict.fromkeys(fields)
         relaxed = peers.with_ledger_fields(costs=replace(ledger.costs, **absent))
         if relaxed.limit(COMMIT, MIN_SCALE).rate >= rate:
@@ -522,15 +515,6 @@ def _drop_contradicted_costs(
     )
 
 
-def _cost_field_subsets(commit_s: float | None, block_s: float | None) -> Iterator[tuple[str, ...]]:
-    """Yield the combinations of the field names ``commit_s`` and ``block_s`` to try unsetting, the smallest first.
-
-    A field whose value is None is left out.
-    """
-    configured = tuple(name for name, value in (("commit_s", commit_s), ("block_s", block_s)) if value is not None)
-    yield from ((), *((name,) for name in configured), configured)
-
-
 def _exceeds_gateway(round_: CaliperRound, channel: Channel) -> bool:
     """Return True if, by Little's law, *round_* had more transactions in flight than the gateway allows."""
     return round_.rate * (round_.mean_latency_s or 0.0) > RATE_TOLERANCE * channel.gateway_limit
@@ -543,7 +527,7 @@ def _build_contradiction(peers: _ScaledChannel, limit: StageLimit, rate: float, 
         def is_too_low(gateway_limit: float) -> bool:
             return peers.with_ledger_fields(gateway_limit=int(gateway_limit)).limit(GATEWAY, scale).rate < rate
 
-        min_limit = math.floor(_bisect_highest(is_too_low, 1, 1e7) + 1.01)
+        min_limit = math.floor(bisect_highest(is_too_low, 1, 1e7) + 1.01)
         remedy = f"set gatewayLimit to at least {min_limit} as on your peers, or to 0 if clients use no gateway"
         return Contradiction(field="gatewayLimit", limit=limit, remedy=remedy)
     if limit.stage == "ordering":
@@ -555,17 +539,6 @@ def _build_contradiction(peers: _ScaledChannel, limit: StageLimit, rate: float, 
     servers = math.ceil((peers.channel(scale).ledger.costs.endorse_servers or 1) * rate / limit.rate)
     remedy = f"set costs.endorseServers: {servers} or more, or a shorter costs.endorse"
     return Contradiction(field="costs.endorseServers", limit=limit, remedy=remedy)
-
-
-def _bisect_highest(holds: Callable[[float], bool], low: float, high: float) -> float:
-    """Bisect for the highest value from *low* to *high* for which *holds* is true.
-
-    It must be true for all lower values.
-    """
-    for _ in range(BISECTION_STEPS):
-        middle = math.sqrt(low * high)
-        low, high = (middle, high) if holds(middle) else (low, middle)
-    return low
 
 
 def _rounded_down(value: float, digits: int) -> float:

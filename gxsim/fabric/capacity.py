@@ -181,8 +181,15 @@ def _bisect_rate(holds: Callable[[float], Any], high: float) -> float:
     """Bisect for the highest rate up to *high* for which *holds* is true. It must be true for all lower rates."""
     if holds(high):
         return high
-    low = MIN_RATE
-    for _ in range(BISECTION_STEPS if low < high else 0):
+    return bisect_highest(holds, MIN_RATE, high) if high > MIN_RATE else MIN_RATE
+
+
+def bisect_highest(holds: Callable[[float], Any], low: float, high: float) -> float:
+    """Bisect for the highest value from *low* to *high* for which *holds* is true.
+
+    It must be true for all lower values.
+    """
+    for _ in range(BISECTION_STEPS):
         middle = math.sqrt(low * high)
         low, high = (middle, high) if holds(middle) else (low, middle)
     return low

@@ -77,15 +77,6 @@ class LedgerElectionRow(LedgerChannelRow, frozen=True):
 LEDGER_ELECTIONS = TableSchema.of(LedgerElectionRow, "ledger_elections", given_by=("gxsim ledger",))
 
 
-class ChannelElection(NamedTuple):
-    """A time without a leader. If the run ends first, *gap_s* is inf and *new_leader* is empty."""
-
-    from_s: float
-    gap_s: float
-    old_leader: str
-    new_leader: str
-
-
 def list_leaders(channel: Channel) -> list[str]:
     """Return the name of the leader of each term of *channel*, in order."""
     terms = channel.leader_terms
@@ -93,7 +84,7 @@ def list_leaders(channel: Channel) -> list[str]:
     return [channel.orderer_names[member] for member, from_s in held if from_s < math.inf]
 
 
-def find_elections(channel: Channel) -> list[ChannelElection]:
+def find_elections(channel: Channel) -> list[LedgerElectionRow]:
     """List the gaps that follow the leader terms of *channel*, in order."""
     terms, leaders = channel.leader_terms, list_leaders(channel)
     next_starts_s, successors = [*terms.from_s[1:].tolist(), math.inf], [*leaders[1:], ""]
@@ -101,14 +92,17 @@ def find_elections(channel: Channel) -> list[ChannelElection]:
     for term, leader in enumerate(leaders):
         end_s = float(terms.to_s[term])
         if end_s < math.inf:
-            elections.append(ChannelElection(end_s, next_starts_s[term] - end_s, leader, successors[term]))
+            election = LedgerElectionRow(
+                channel=channel.ledger.name,
+                from_s=end_s,
+                gap_s=next_starts_s[term] - end_s,
+                old_leader=leader,
+                new_leader=successors[term],
+            )
+            elections.append(election)
     return elections
 
 
 def election_table(channels: Sequence[Channel]) -> Table[LedgerElectionRow]:
     """Build the table ``ledger_elections``."""
-    return LEDGER_ELECTIONS.build(
-        LedgerElectionRow(channel=channel.ledger.name, **election._asdict())
-        for channel in channels
-        for election in find_elections(channel)
-    )
+    return LEDGER_ELECTIONS.build(election for channel in channels for election in find_elections(channel))

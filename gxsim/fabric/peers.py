@@ -135,7 +135,7 @@ class Peers:
         organisation, arrival_s = self.ledger.peers, dict(streamed_s)
         for peer, source in permutations(streamed_s, 2):
             if organisation[peer] == organisation[source] and (streamed_s[source] < streamed_s[peer]).any():
-                pushed_s = gossip_push_s([streamed_s[source]], [self.up[source]], self.up[peer], self.gossip_s)
+                pushed_s = gossip_push_s(streamed_s[source], self.up[source], self.up[peer], self.gossip_s)
                 if np.isinf(pushed_s).any():
                     pulled_s = gossip_pull_s(streamed_s[source], self.up[source], self.up[peer], self.ledger)
                     pushed_s = np.where(np.isinf(pushed_s), pulled_s, pushed_s)
@@ -199,7 +199,7 @@ def elect_leader_peers(peers: Sequence[str], up: Mapping[str, Windows], patience
             later = [start for start in edges if start > now_s]
             now_s = later[0] + failover_s if later else np.inf
             continue
-        end_s = _window_end_s(up[leader], now_s)
+        end_s = window_end(np.array([now_s]), up[leader]).item()
         leader_terms[leader].append((now_s, end_s))
         now_s = end_s + failover_s
     return {peer: np.array(rows, float).reshape(-1, 2) for peer, rows in leader_terms.items()}
@@ -228,7 +228,7 @@ def simulate_deliver_streams(
             streams, down = [], []
             for orderer, windows in zip(orderers, serving, strict=True):
                 if within(np.array([now_s]), windows)[0]:
-                    end_s = min(_window_end_s(windows, now_s), to_s)
+                    end_s = min(window_end(np.array([now_s]), windows).item(), to_s)
                     hang_s = orderer.closed_s(end_s, patience) - end_s if end_s < to_s else 0.0
                     streams.append((hang_s, end_s))
                 else:
@@ -247,23 +247,14 @@ def simulate_deliver_streams(
     return np.array(connected, float).reshape(-1, 2)
 
 
-def _window_end_s(windows: Windows, time_s: float) -> float:
-    """Return the end of the window that contains *time_s*."""
-    return float(windows[np.searchsorted(windows[:, 0], time_s, side="right") - 1, 1])
+def gossip_push_s(received_s: NDArray, source: Windows, to: Windows, delay_s: float) -> NDArray:
+    """Return when another peer pushes each block to a peer by gossip, or inf if it never does.
 
-
-def gossip_push_s(received_s: Sequence[NDArray], up: Sequence[Windows], to: Windows, delay_s: float) -> NDArray:
-    """Return when gossip first pushes each block to one receiving peer, or inf if it never does.
-
-    *to* holds the windows in which that peer is up. *received_s* and *up* give the block arrival times and availability
-    of each source peer.
+    *to* holds the windows in which the receiving peer is up. *received_s* and *source* give the other peer's block
+    arrivals and availability.
     """
-    best_s = np.full(len(received_s[0]), np.inf)
-    for times_s, windows in zip(received_s, up, strict=True):
-        arrival_s = times_s + delay_s
-        is_delivered = within(times_s, windows) & within(arrival_s, to)
-        best_s = np.minimum(best_s, np.where(is_delivered, arrival_s, np.inf))
-    return best_s
+    arrival_s = received_s + delay_s
+    return np.where(within(received_s, source) & within(arrival_s, to), arrival_s, np.inf)
 
 
 def gossip_pull_s(received_s: NDArray, source: Windows, to: Windows, ledger: Ledger) -> NDArray:

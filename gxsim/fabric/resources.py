@@ -63,9 +63,8 @@ class PeerResources:
 
 
 UNKNOWN = PeerResources(has_known_cpus=False)
-ResourceHistory = tuple[
-    tuple[float, PeerResources], ...
-]  # (start time, resources); the first also holds before its time
+# (start time, resources); the first also holds before its time
+ResourceHistory = tuple[tuple[float, PeerResources], ...]
 
 
 def resources_at(history: ResourceHistory, time_s: float) -> PeerResources:

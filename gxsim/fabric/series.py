@@ -184,25 +184,11 @@ class _Backlogs:
             arrears.record(ordered_s, blocks_s)
 
 
-@dataclass(slots=True)
 class _SeriesBuilder:
     """Accumulates a channel's counts and latency histograms, one span at a time."""
 
-    channel: Channel
-    bin_s: float
-    horizon_s: float
-    ends_s: NDArray = field(init=False)
-    bins: int = field(init=False)
-    backlogs: _Backlogs = field(init=False)
-    projected: NDArray = field(init=False)
-    histograms: dict[str, NDArray] = field(init=False)
-    curves: dict[str, _QuantileSeries] = field(init=False)
-    block_intervals: NDArray = field(default_factory=lambda: np.zeros(BINS, np.int64))
-    lag_s: NDArray = field(init=False)
-    last_block_s: float = np.nan
-    sums: dict[str, int] = field(init=False)
-
-    def __post_init__(self) -> None:
+    def __init__(self, channel: Channel, bin_s: float, horizon_s: float):
+        self.channel, self.bin_s, self.horizon_s = channel, bin_s, horizon_s
         self.bins = int(np.ceil(self.horizon_s / self.bin_s))
         self.ends_s = np.append(np.arange(1, self.bins) * self.bin_s, self.horizon_s)
         self.backlogs = _Backlogs(self.channel, self.ends_s)
@@ -212,6 +198,8 @@ class _SeriesBuilder:
             name: _QuantileSeries(self.bin_s, levels, np.full((len(levels), self.bins), np.nan))
             for name, levels in CURVES.items()
         }
+        self.block_intervals = np.zeros(BINS, np.int64)
+        self.last_block_s = np.nan
         self.lag_s = np.zeros(self.bins)
         self.sums = dict.fromkeys(
             ("lost", "refused", "timed_out", "resubmitted", "duplicates", "applied_twice", "void"), 0

@@ -58,7 +58,7 @@ def test_the_next_moment_in_a_window_is_found(at: list[float], up: list[referenc
 @pytest.mark.slow
 @given(times, windows, windows)
 def test_blocks_are_passed_on_as_a_loop_would(at: list[float], source: list, to: list) -> None:
-    found = gossip_push_s([np.array(at)], [np.array(source)], np.array(to), 0.5)
+    found = gossip_push_s(np.array(at), np.array(source), np.array(to), 0.5)
     assert found.tolist() == reference.passed_on(at, source, to, 0.5)
 
 

@@ -7,7 +7,6 @@ from typing import NamedTuple
 from gxsim.kube.apiserver.syntax import is_ip_address
 from gxsim.model.prometheus.alertmanager import Integration
 from gxsim.model.prometheus.prometheus import ALERTMANAGER, Alertmanager
-from gxsim.monitoring.base.addresses import pod_template
 from gxsim.monitoring.base.exporter import NONE, ScrapeEndpoint
 from gxsim.monitoring.base.processes import PORTS
 from gxsim.monitoring.base.run import MonitoredRun
@@ -110,7 +109,7 @@ def notification_dependencies(run: MonitoredRun, pod: int, integration: Integrat
     if destination.assumption and not destination.routes:
         failure = f"may not reach the address of its {integration.kind} integration: {destination.assumption}"
         return [NotificationDependency(constant(0.0), failure, is_unknown=True)]
-    service = service_at(run, host, "" if pod == NONE else pod_template(run, pod).namespace)
+    service = service_at(run, host, "" if pod == NONE else run.state.template_of(pod).namespace)
     target = f"Service {service.key}" if service else "the address"
     failure = f"gets no answer from {target} of its {integration.kind} integration"
     return [NotificationDependency(destination.answered, failure, blocks=destination.blocks)]
@@ -118,7 +117,9 @@ def notification_dependencies(run: MonitoredRun, pod: int, integration: Integrat
 
 def describe_alertmanager(run: MonitoredRun, pod: int) -> str:
     """Describe the Alertmanager in *pod* for a message, such as ``Alertmanager monitoring/alertmanager-main-0``."""
-    return "Alertmanager" + ("" if pod == NONE else f" {pod_template(run, pod).namespace}/{run.state.pod_names[pod]}")
+    return "Alertmanager" + (
+        "" if pod == NONE else f" {run.state.template_of(pod).namespace}/{run.state.pod_names[pod]}"
+    )
 
 
 def explain_unreachable(run: MonitoredRun, alertmanager: Alertmanager, time_s: float, senders: Iterable[int]) -> str:

@@ -18,6 +18,7 @@ from gxsim.model.prometheus.alertmanager import AlertmanagerRoute, InhibitRule, 
 from gxsim.model.prometheus.labels import Labels
 from gxsim.monitoring.alertmanager.time_intervals import active_times
 from gxsim.monitoring.base.spans import NEVER, IntervalSet, merge_intervals
+from gxsim.util.grouping import group_by
 
 PEER_TIMEOUT_MS = 15_000  # --cluster.peer-timeout: a replica waits this long per older peer.
 RETENTION_MS = 120 * 3_600_000  # --data.retention: the maximum age of a notification log entry.
@@ -51,9 +52,7 @@ class PostedAlerts:
     """Posts indexed by alert. ``firing`` holds the times from each post until it expires or is resolved."""
 
     def __init__(self, posts: Iterable[AlertPost], rules: Sequence[InhibitRule]):
-        self.posts: dict[Labels, list[AlertPost]] = defaultdict(list)
-        for post in posts:
-            self.posts[post.labels].append(post)
+        self.posts = group_by(posts, lambda post: post.labels)
         self.firing = {labels: _firing_intervals(posts) for labels, posts in self.posts.items()}
         sources_per_rule = [self._sources_by_key(rule) for rule in rules]
         self._sources: dict[Labels, list[_InhibitionSources]] = {}
@@ -504,13 +503,8 @@ class _AggregationGroup:
         and *is_sent* that it completes before its deadline. Return None if the alert is sent within group_wait.
         """
         if labels in self.resolved:
-            return (
-                DelayCause.RESOLVED_IN_GROUP_WAIT
-                if self.last_flush_ms is None
-                else DelayCause.RESOLVED_IN_GROUP_INTERVAL,
-                (),
-                (),
-            )
+            is_new = self.last_flush_ms is None
+            return DelayCause.RESOLVED_IN_GROUP_WAIT if is_new else DelayCause.RESOLVED_IN_GROUP_INTERVAL, (), ()
         if labels not in self.firing:
             return DelayCause.INHIBITED, (), self.replica.alerts.inhibitor(labels, self.next_flush_ms)
         if muting := self.timing.mute_reason(self.next_flush_ms):

@@ -27,7 +27,6 @@ from gxsim.monitoring.alertmanager.dispatch import (
     NotificationDelay,
     dispatch,
 )
-from gxsim.monitoring.base.addresses import pod_template
 from gxsim.monitoring.base.exporter import NONE
 from gxsim.monitoring.base.run import MonitoredRun
 from gxsim.monitoring.base.signals import Signal, all_of
@@ -37,6 +36,7 @@ from gxsim.monitoring.scrape.reachability import pod_responds
 from gxsim.monitoring.scrape.relabel import apply_relabelings
 from gxsim.monitoring.scrape.replicas import THROUGHOUT, ProcessLifetime, workload_lifetimes
 from gxsim.monitoring.scrape.scraped import ScrapedReplica
+from gxsim.util.grouping import group_by
 from gxsim.util.units import human_duration, listed
 
 MIN_ABBREVIATION_LENGTH = 3  # Letters of a severity, as in "err" for "error".
@@ -275,9 +275,7 @@ def _post_intervals(
 
     No interval extends across two processes.
     """
-    lives = defaultdict[int, list[ProcessLifetime]](list)
-    for life in run.cached(_alertmanager_lifetimes, alertmanager):
-        lives[life.pod].append(life)
+    lives = group_by(run.cached(_alertmanager_lifetimes, alertmanager), lambda life: life.pod)
     result = []
     for pod, signal in post_connectivity(run, alertmanager, scraped).items():
         link, horizon_ms = _to_interval_set(run, signal), run.unix_ms(run.timeline.horizon_s)
@@ -290,11 +288,9 @@ def _post_intervals(
 
 def _alertmanager_lifetimes(run: MonitoredRun, alertmanager: Alertmanager) -> list[ProcessLifetime]:
     """Return the process lifetimes of *alertmanager*. If the input lacks its pods, one process runs throughout."""
-    return (
-        workload_lifetimes(run, alertmanager.workload)
-        if alertmanager.workload
-        else [ProcessLifetime(*THROUGHOUT, NONE)]
-    )
+    if alertmanager.workload:
+        return workload_lifetimes(run, alertmanager.workload)
+    return [ProcessLifetime(*THROUGHOUT, NONE)]
 
 
 def _to_unix_ms(run: MonitoredRun, time_s: float) -> int:
@@ -356,7 +352,7 @@ class _AlertmanagerCluster:
                 posts=process_posts,
                 begin_ms=_to_unix_ms(run, from_s),
                 end_ms=_to_unix_ms(run, to_s),
-                keeps_log=pod in seen or pod == NONE or bool(pod_template(run, pod).claims),
+                keeps_log=pod in seen or pod == NONE or bool(run.state.template_of(pod).claims),
                 outages={integration: run.cached(_outages, pod, integration) for integration in integrations},
             )
             seen.add(pod)
@@ -409,12 +405,12 @@ class _AlertmanagerCluster:
         relevant = [delay for delay in delays if delay.cause is not DelayCause.STILL_NOTIFIED] or delays
         for delay in (*relevant[:1], *(relevant[-1:] if delivery.notified_ms is None else ())):
             if delay.cause is DelayCause.UNREACHABLE:
-                pod = self._pods[delay.process]
+                pod, time_s = self._pods[delay.process], self._run.time_s(delay.at_ms)
                 unmet = min(
                     self._run.cached(notification_dependencies, pod, integration),
-                    key=lambda dependency: self._is_met(dependency.met, delay),
+                    key=lambda dependency: bool(dependency.met.at(time_s)),
                 )
-                failure = unmet.explain_failure(self._run, self._run.time_s(delay.at_ms))
+                failure = unmet.explain_failure(self._run, time_s)
                 reasons.append(f"{describe_alertmanager(self._run, pod)} {failure}")
                 is_unknown |= unmet.is_unknown
             elif delay.cause is DelayCause.PROCESS_ENDED:
@@ -427,10 +423,6 @@ class _AlertmanagerCluster:
                 reasons.append(_describe_delay(delay, route))
         why_not = ", then ".join(dict.fromkeys(reasons)) or "it waits for an older replica of Alertmanager to send it"
         return replace(delivery, why_not=why_not, is_unknown=is_unknown)
-
-    def _is_met(self, met: Signal, delay: NotificationDelay) -> bool:
-        """Return True if the dependency whose availability signal is *met* is available at the time of *delay*."""
-        return bool(met.at(self._run.time_s(delay.at_ms)))
 
 
 def _describe_delay(delay: NotificationDelay, route: AlertmanagerRoute) -> str:

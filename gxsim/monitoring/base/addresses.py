@@ -8,7 +8,6 @@ from itertools import count
 
 from gxsim.kube.apiserver.syntax import is_ip_address
 from gxsim.kube.state import PENDING
-from gxsim.model.k8s.pod import PodTemplate
 from gxsim.monitoring.base.run import MonitoredRun
 
 NODE_NETWORK, POD_NETWORK = "10.0.0.0", "10.244.0.0"  # Assumed. The pod network is flannel's default.
@@ -23,11 +22,6 @@ def node_ip(run: MonitoredRun, node: int) -> str:
 def pod_ip(run: MonitoredRun, pod: int) -> str:
     """Return the IP address of the pod with row index *pod*, or "" if it is never scheduled."""
     return run.cached(_assign_pod_ips)[pod]
-
-
-def pod_template(run: MonitoredRun, pod: int) -> PodTemplate:
-    """Return the template of the pod with row index *pod*."""
-    return run.state.template_of(pod)
 
 
 def join_host_port(host: str, port: int) -> str:

@@ -32,10 +32,8 @@ def select_focus(timeline: Timeline) -> SeriesFocus:
     pods that change or start unhealthy are added if there are at most MAX_UNSTEADY_PODS.
     """
     state = timeline.state
-    is_changing, placements = (
-        _find_changing_rows(timeline, POD_QUANTITIES, len(state.pod_names)),
-        timeline.changes("pod_node"),
-    )
+    is_changing = _find_changing_rows(timeline, POD_QUANTITIES, len(state.pod_names))
+    placements = timeline.changes("pod_node")
     targets = {name for event in timeline.fault_events for name in event.targets}
     has_fault = _find_changing_rows(timeline, NODE_QUANTITIES, len(state.nodes)) | [
         node.name in targets for node in state.nodes

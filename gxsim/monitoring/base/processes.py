@@ -20,7 +20,6 @@ from gxsim.model.prometheus.prometheus import (
     PROMETHEUS,
     SCHEDULER,
 )
-from gxsim.monitoring.base.addresses import pod_template
 from gxsim.monitoring.base.exporter import NONE, ScrapeEndpoint
 from gxsim.monitoring.base.run import MonitoredRun
 from gxsim.simulation.raft.control_plane_roles import control_plane_roles
@@ -77,8 +76,8 @@ def declared_ports(template: PodTemplate) -> tuple[DeclaredPort, ...]:
 
 def endpoint_at_port(run: MonitoredRun, pod: int, port: int) -> ScrapeEndpoint:
     """Return the endpoint that listens on *port* of the pod with row index *pod*."""
-    container = _find_listening_container(pod_template(run, pod), port)
-    process = _identify_process(container, pod_template(run, pod).namespace)
+    container = _find_listening_container(run.state.template_of(pod), port)
+    process = _identify_process(container, run.state.template_of(pod).namespace)
     node = int(run.state.pod_node[pod])
     return ScrapeEndpoint(
         pod=pod, container=container.name, image=container.image, process=process, node=node, port=port

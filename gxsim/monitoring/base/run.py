@@ -11,7 +11,7 @@ from gxsim.kube.state.timeline import BLANKS, Timeline
 from gxsim.loader.case import Case
 from gxsim.model.base.table import Table
 from gxsim.monitoring.base.focus import SeriesFocus
-from gxsim.monitoring.base.signals import Signal, constant, step_signal
+from gxsim.monitoring.base.signals import ALWAYS, NEVER, Signal, combine, constant, step_signal
 from gxsim.monitoring.promql.series import Floats
 from gxsim.simulation.dependencies.health import Health
 
@@ -97,6 +97,19 @@ class MonitoredRun:
     def time_s(self, unix_ms: int) -> float:
         """Convert a Unix timestamp in milliseconds to seconds since the start of the run."""
         return (unix_ms - self.unix_ms(0.0)) / 1000
+
+
+def is_partitioned(run: MonitoredRun, node: int) -> Signal:
+    """Return a signal that is 1 while *node* is partitioned from the control plane."""
+    return run.level("cut_off", run.state.nodes[node].name) if node >= 0 else NEVER
+
+
+def host_runs(run: MonitoredRun, node: int) -> Signal:
+    """Return a signal that is 1 while the host of *node* runs, even if partitioned. External hosts always run."""
+    if node < 0:
+        return ALWAYS
+    # A partition from the control plane counts as one fault in node_down but stops nothing on the node.
+    return combine(np.less_equal, run.column("node_down", node), is_partitioned(run, node))
 
 
 def _initial_values(run: MonitoredRun, quantity: str) -> tuple[list[float], set[int]]:

@@ -13,7 +13,6 @@ from gxsim.kube.state.columns import PHASE_RUNNING
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.base.table import SOONEST_S
 from gxsim.model.k8s.pod import Container, PodTemplate
-from gxsim.monitoring.base.addresses import pod_template
 from gxsim.monitoring.base.exporter import NONE, ScrapeEndpoint
 from gxsim.monitoring.base.run import MonitoredRun
 from gxsim.monitoring.base.signals import NEVER, Signal, all_of, any_of, combine, interval_signal, since
@@ -26,12 +25,12 @@ WHOLE_POD_FAULT = "pod-failure"  # Chaos Mesh replaces the image of every contai
 
 def has_sidecar(run: MonitoredRun, pod: int) -> bool:
     """Return True if the pod with row index *pod* runs an exporter next to an application."""
-    return pod != NONE and bool(_sidecar_names(pod_template(run, pod)))
+    return pod != NONE and bool(_sidecar_names(run.state.template_of(pod)))
 
 
 def is_sidecar(run: MonitoredRun, endpoint: ScrapeEndpoint) -> bool:
     """Return True if *endpoint* is an exporter that runs next to an application."""
-    return endpoint.pod != NONE and endpoint.container in _sidecar_names(pod_template(run, endpoint.pod))
+    return endpoint.pod != NONE and endpoint.container in _sidecar_names(run.state.template_of(endpoint.pod))
 
 
 def sidecar_runs(run: MonitoredRun, pod: int, is_powered: Signal) -> Signal:

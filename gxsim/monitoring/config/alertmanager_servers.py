@@ -316,11 +316,9 @@ def _missing_default_error(part: _TranslatedConfig, defaults: Collection[str]) -
 
     Return None otherwise, or if *part* has no route, since its receivers are then unused.
     """
-    return (
-        missing_default_error(ConfigNode.root(part.config)["spec"]["receivers"], defaults)
-        if "route" in part.fields
-        else None
-    )
+    if "route" not in part.fields:
+        return None
+    return missing_default_error(ConfigNode.root(part.config)["spec"]["receivers"], defaults)
 
 
 def default_configuration() -> Object:

@@ -54,11 +54,9 @@ def endpoint_labels(objects: MonitoringObjects, owner: Document) -> list[Mapping
                 {"metadata": {"name": OPERATED_SERVICE, "namespace": pod.namespace}, "spec": service_spec}, owner.file
             )
         )
-    return (
-        []
-        if spec["listenLocal"].flag()
-        else [endpoint.labels for service in services for endpoint in pod.as_endpoints(service)]
-    )
+    if spec["listenLocal"].flag():
+        return []
+    return [endpoint.labels for service in services for endpoint in pod.as_endpoints(service)]
 
 
 def has_other_ports(owner: Document) -> bool:
@@ -242,11 +240,8 @@ def _explain_miss(
     """
     server, namespaces = _servers_in_namespaces(entry, servers)[0], _namespaces(entry)
     endpoints = _assumed_endpoints(objects, server)
-    name_filters = [
-        relabeling
-        for relabeling in entry.relabelings
-        if relabeling.action == "keep" and relabeling.source_labels == (_SERVICE,)
-    ]
+    filters = [relabeling for relabeling in entry.relabelings if relabeling.action == "keep"]
+    name_filters = [relabeling for relabeling in filters if relabeling.source_labels == (_SERVICE,)]
     name = name_filters[0].regex if name_filters else ""
     named = [
         service for service in objects.cluster.services if service.name == name and service.namespace in namespaces
@@ -254,13 +249,8 @@ def _explain_miss(
     addressed = (
         f"Service {listed([f'{namespace}/{name}' for namespace in namespaces] or [name])}" if name else "an address"
     )
-    port_filters = [
-        relabeling
-        for relabeling in entry.relabelings
-        if relabeling.action == "keep" and "_port_" in "".join(relabeling.source_labels)
-    ]
-    ports = [relabeling.regex for relabeling in port_filters]
-    addressed += f" with the port {ports[0]}" if ports else ""
+    port_filters = [relabeling for relabeling in filters if "_port_" in "".join(relabeling.source_labels)]
+    addressed += f" with the port {port_filters[0].regex}" if port_filters else ""
     alternatives = listed(
         [f"{server.namespace}/{endpoint[_SERVICE]} with the port {endpoint[_PORT]}" for endpoint in endpoints]
     )

@@ -6,11 +6,11 @@ Sources: pkg/namespacelabeler in prometheus-operator, and PromQLEnforcer in prom
 from contextlib import suppress
 from dataclasses import replace
 
-from gxsim.kube.apiserver.admission_context import object_name, object_namespace
 from gxsim.loader.files.documents import Document
 from gxsim.model.prometheus.labels import Matcher
 from gxsim.model.prometheus.prometheus import PrometheusRule, RuleGroup, ScrapeConfig
 from gxsim.monitoring.config.config_node import ConfigNode
+from gxsim.monitoring.config.monitoring_objects import resource_key
 from gxsim.monitoring.config.relabelings import set_label
 from gxsim.monitoring.promql.series import NotSupported
 from gxsim.monitoring.promql.syntax import VectorSelector, map_selectors, parse
@@ -34,13 +34,8 @@ def _enforce_on_rule(rule: PrometheusRule, namespace_matcher: Matcher) -> Promet
     """Return *rule* with the namespace label forced onto all its selectors and its own labels."""
 
     def enforce(selector: VectorSelector) -> VectorSelector:
-        return replace(
-            selector,
-            matchers=(
-                *(matcher for matcher in selector.matchers if matcher.name != namespace_matcher.name),
-                namespace_matcher,
-            ),
-        )
+        others = (matcher for matcher in selector.matchers if matcher.name != namespace_matcher.name)
+        return replace(selector, matchers=(*others, namespace_matcher))
 
     with suppress(NotSupported):  # Such a rule is never evaluated.
         rule = replace(rule, expr=str(map_selectors(parse(rule.expr), enforce)))
@@ -51,11 +46,7 @@ def _namespace_matcher(document: Document, prometheus: ConfigNode) -> Matcher | 
     """Return the namespace matcher to enforce on *document*, or None if there is none or the object is excluded."""
     if not (label := prometheus["enforcedNamespaceLabel"].text()):
         return None
-    resource, namespace, name = (
-        f"{document.kind.lower()}s",
-        object_namespace(document.value),
-        object_name(document.value),
-    )
+    kind, namespace, name = resource_key(document)
     excluded = [
         (entry["resource"].text(), entry["namespace"].text(), entry["name"].text() or name)
         for entry in prometheus["excludedFromEnforcement"].entries()
@@ -64,4 +55,4 @@ def _namespace_matcher(document: Document, prometheus: ConfigNode) -> Matcher | 
         ("prometheusrules", entry["ruleNamespace"].text(), entry["ruleName"].text())
         for entry in prometheus["prometheusRulesExcludedFromEnforce"].entries()
     )
-    return None if (resource, namespace, name) in excluded else Matcher(label, "=", namespace)
+    return None if (f"{kind.lower()}s", namespace, name) in excluded else Matcher(label, "=", namespace)

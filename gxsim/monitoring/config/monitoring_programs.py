@@ -5,7 +5,7 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from gxsim.kube.apiserver.admission_context import object_name, object_namespace
 from gxsim.loader.files.documents import Document, describe_document
@@ -15,10 +15,7 @@ from gxsim.model.base.notes import ASSUMED, NO_EFFECT, UNKNOWN
 from gxsim.model.k8s.cluster import POD_REPLACING_KINDS, Cluster
 from gxsim.model.k8s.pod import Container, PodTemplate
 from gxsim.model.prometheus.prometheus import WorkloadName
-
-if TYPE_CHECKING:
-    from gxsim.monitoring.config.monitoring_objects import MonitoringObjects, ResourceKey, StoredFile
-
+from gxsim.monitoring.config.monitoring_objects import MonitoringObjects, ResourceKey, StoredFile
 
 Object = Mapping[str, Any]
 ASSUMED_ALWAYS_UP = "assumed to be always up, even if its own pod or node fails"

@@ -84,12 +84,9 @@ def _explain_unselected(objects: MonitoringObjects, owner: Document, document: D
     if unmet := _describe_unmet(parse_label_selector(spec[label_field]), object_labels(document)):
         return f"its {label_field} requires {unmet}"
     if not spec[namespace_field]:
-        is_local = namespace == object_namespace(owner.value)
-        return (
-            ""
-            if is_local
-            else (f"without a {namespace_field} it selects only from its own namespace; {{}} selects all")
-        )
+        if namespace == object_namespace(owner.value):
+            return ""
+        return f"without a {namespace_field} it selects only from its own namespace; {{}} selects all"
     labels = {**objects.cluster.namespaces.get(namespace, {}), NAMESPACE_LABEL: namespace}
     unmet = _describe_unmet(parse_label_selector(spec[namespace_field]), labels)
     return unmet and f"its {namespace_field} requires {unmet} on the Namespace {namespace}"

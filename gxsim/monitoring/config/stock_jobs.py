@@ -35,9 +35,8 @@ from gxsim.monitoring.promql.series import NotSupported
 from gxsim.monitoring.promql.syntax import find_selectors, parse
 
 INTERVAL_S = 30.0
-ANNOTATED_PODS_JOB = (
-    "kubernetes-pods"  # The job for prometheus.io/scrape pods in the chart prometheus-community/prometheus.
-)
+# The job for prometheus.io/scrape pods in the chart prometheus-community/prometheus.
+ANNOTATED_PODS_JOB = "kubernetes-pods"
 # The job name of each process that can run without a pod in the input.
 JOB_BY_PROCESS = {KUBELET: KUBELET, API_SERVER: "apiserver"} | {
     process: process for process in (SCHEDULER, CONTROLLER_MANAGER, KUBE_PROXY, ETCD)

@@ -26,6 +26,7 @@ from gxsim.monitoring.diagnosis.observation import Firing, MonitoringObservation
 from gxsim.monitoring.rules.dependencies import reach_ms
 from gxsim.simulation.dependencies.graph import SERVICE
 from gxsim.simulation.dependencies.propagation import FAILS
+from gxsim.util.grouping import group_by
 from gxsim.util.units import listed
 
 # Labels that differ for a replacement pod, from its target, cAdvisor and kube-state-metrics.
@@ -159,9 +160,7 @@ class FiringIndex:
     """An index of the *firings* of a reference run, such as the baseline or a replay."""
 
     def __init__(self, run: MonitoredRun, firings: Iterable[Firing]):
-        self._firings = defaultdict[tuple[int, Labels], list[Firing]](list)
-        for firing in firings:
-            self._firings[firing.rule, _workload_labels(run, firing.labels)].append(firing)
+        self._firings = group_by(firings, lambda firing: (firing.rule, _workload_labels(run, firing.labels)))
 
     def has(self, run: MonitoredRun, firing: Firing, *, later_s: float = 0.0, is_exact: bool = False) -> bool:
         """Return True if the alert *firing* of *run* also fires here at that time, or up to *later_s* after it.

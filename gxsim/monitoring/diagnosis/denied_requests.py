@@ -13,7 +13,6 @@ from gxsim.kube.state import NO_OWNER, pod_workload_key
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.prometheus.prometheus import API_SERVER, KUBE_STATE_METRICS, MonitoringSetup, Prometheus
 from gxsim.monitoring.alertmanager.connectivity import blocks_to_alertmanager, notification_dependencies
-from gxsim.monitoring.base.addresses import pod_template
 from gxsim.monitoring.base.exporter import NONE, ScrapeEndpoint
 from gxsim.monitoring.base.processes import process_endpoints
 from gxsim.monitoring.base.run import MonitoredRun
@@ -64,7 +63,7 @@ def may_deny_scrapes_since(run: MonitoredRun, setup: MonitoringSetup, since_s: f
     exporters = _find_database_exporters(run)
     callers = exporters | {pod for prometheus in setup.prometheuses for pod in workload_pods(run, prometheus.workload)}
     callers |= {endpoint.pod for endpoint in process_endpoints(run, KUBE_STATE_METRICS)} - {NONE}
-    reaches_own_node = any(pod_template(run, pod).host_network for pod in callers)  # despite any policy
+    reaches_own_node = any(run.state.template_of(pod).host_network for pod in callers)  # despite any policy
     jobs = (job for prometheus in setup.prometheuses for job in prometheus.jobs)
     if not (reaches_own_node or any(map(tells_replicas_apart, jobs))):
         new_pods = _without_known_pods(run, new_pods, callers, since_s)
@@ -98,7 +97,7 @@ def _without_known_pods(run: MonitoredRun, pods: set[int], callers: set[int], si
     is_ready = run.timeline.at("pod_ready", float(np.nextafter(since_s, 0.0))) > 0
     is_replica = np.isin(owners, owners[list(pods)]) & (owners != NO_OWNER)
     known = set(map(classify, np.flatnonzero(is_ready & is_replica).tolist()))
-    return {pod for pod in pods if _listens_on_node(pod_template(run, pod)) or classify(pod) not in known}
+    return {pod for pod in pods if _listens_on_node(run.state.template_of(pod)) or classify(pod) not in known}
 
 
 def _listens_on_node(template: PodTemplate) -> bool:
@@ -109,7 +108,7 @@ def _find_database_exporters(run: MonitoredRun) -> set[int]:
     """Return the rows of the pods in which a container exports the metrics of a database."""
     pods_by_image = defaultdict[str, list[int]](list)
     for pod in range(len(run.state.pod_names)):
-        template = pod_template(run, pod)
+        template = run.state.template_of(pod)
         for container in (*template.containers, *template.init_containers):
             pods_by_image[container.image].append(pod)
     exporters = set[int]()

@@ -146,11 +146,8 @@ def _misspelling_hint(replica: PrometheusReplica, name: str) -> str:
 def _explain_partial_metric(replica: PrometheusReplica, selector: VectorSelector) -> str:
     """Explain what a partly simulated metric lacks for *selector*, such as a label that it matches on, or return ""."""
     exporters = (exporter for target in matching_targets(replica, selector) for exporter in target.exporters)
-    if not (
-        part := next(
-            filter(None, (_lookup_glob(exporter.partly_simulated, selector.name) for exporter in exporters)), ""
-        )
-    ):
+    parts = (_lookup_glob(exporter.partly_simulated, selector.name) for exporter in exporters)
+    if not (part := next(filter(None, parts), "")):
         return ""
     store = replica.scraped.store
     known = {name for series in store.series_named(selector.name) for name, _ in series.labels}

@@ -435,18 +435,13 @@ def _explain_closest_value(name: str, operator: str, vectors: Vectors, bound: Ve
     low, high = float(values.min()), float(values.max())
     if low == high:
         nearest, words = low, f"stays at {format_sample_value(low)}"
-    elif operator in MIRRORED:
-        is_low = operator.startswith(">")
-        nearest, words = (
-            (high, f"is {format_sample_value(high)} at most")
-            if is_low
-            else (low, f"is {format_sample_value(low)} at least")
-        )
+    elif operator in (">", ">="):
+        nearest, words = high, f"is {format_sample_value(high)} at most"
+    elif operator in ("<", "<="):
+        nearest, words = low, f"is {format_sample_value(low)} at least"
     else:
-        nearest, words = (
-            float(values[np.abs(values - threshold).argmin()]),
-            f"is {format_sample_value(low)} to {format_sample_value(high)}",
-        )
+        nearest = float(values[np.abs(values - threshold).argmin()])
+        words = f"is {format_sample_value(low)} to {format_sample_value(high)}"
     return NotFiringReason(VALUE, f"{name} {words}, {wanted}", abs(nearest - threshold))
 
 
@@ -465,9 +460,10 @@ def _abbreviate(part: Expression) -> str:
 def explain_late(replicas: Sequence[PrometheusReplica], rule: PrometheusRule, firing: Firing, from_s: float) -> str:
     """Explain what delays the first *firing* of *rule* for a failure that starts at *from_s*, or return ""."""
     span_s = from_s, firing.pending_s
-    if (
-        gap_s := _uncovered_s((interval_signal(replica.scraped.lifetimes_s) for replica in replicas), *span_s)
-    ) >= MIN_GAP_S:
+    if over_limit := explain_over_limit(replicas, rule, *span_s):
+        return over_limit
+    running = (interval_signal(replica.scraped.lifetimes_s) for replica in replicas)
+    if (gap_s := _uncovered_s(running, *span_s)) >= MIN_GAP_S:
         return f"Prometheus is down for {human_duration(gap_s)}"
     if broken := _explain_timer_reset(replicas, rule, firing, from_s):
         return f"{broken}, which restarts for: {human_duration(rule.for_s)}"
@@ -518,11 +514,10 @@ def _earlier_activations(
         for activation in replica.activations.get(rule, ())
         if activation.pending_ms < pending_ms
     )
-    if not (
-        ended := [
-            activation for activation in earlier if activation.ended_ms is not None and activation.ended_ms <= firing_ms
-        ]
-    ):
+    ended = [
+        activation for activation in earlier if activation.ended_ms is not None and activation.ended_ms <= firing_ms
+    ]
+    if not ended:
         return []
     instance = ("instance", dict(firing.labels).get("instance"))
     targets = [target for replica in replicas for target in replica.scraped.targets if instance in target.labels]

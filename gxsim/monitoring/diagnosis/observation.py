@@ -4,7 +4,6 @@ import math
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property
-from itertools import groupby
 from typing import NamedTuple
 
 from gxsim.model.prometheus.labels import Labels
@@ -16,6 +15,7 @@ from gxsim.monitoring.rules.alert_states import Activation, RuleEvaluation
 from gxsim.monitoring.rules.manager import evaluate_run
 from gxsim.monitoring.scrape.scraped import ScrapedReplica
 from gxsim.monitoring.scraper import scrape_run
+from gxsim.util.grouping import group_by
 
 
 class Firing(NamedTuple):
@@ -58,16 +58,12 @@ class PrometheusReplica:
     @cached_property
     def recording_rules(self) -> Mapping[str, Sequence[PrometheusRule]]:
         """The recording rules, by the name of the metric that they write."""
-        rules = sorted((rule for rule in self.groups if not rule.is_alert), key=lambda rule: rule.name)
-        return {name: list(writers) for name, writers in groupby(rules, lambda rule: rule.name)}
+        return group_by((rule for rule in self.groups if not rule.is_alert), lambda rule: rule.name)
 
     @cached_property
     def activations(self) -> Mapping[PrometheusRule, Sequence[Activation]]:
         """The activations of each rule that has any."""
-        by_rule = dict[PrometheusRule, list[Activation]]()
-        for activation in self.evaluated.activations:
-            by_rule.setdefault(activation.rule, []).append(activation)
-        return by_rule
+        return group_by(self.evaluated.activations, lambda activation: activation.rule)
 
     def interval_s(self, rule: PrometheusRule) -> float:
         """Return the evaluation interval of *rule*."""

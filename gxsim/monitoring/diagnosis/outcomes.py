@@ -38,9 +38,7 @@ from gxsim.util.units import listed
 # Silent rules are explained for this many failures per run, or for all if an expectation needs them.
 MAX_EXPLAINED_FAILURES = 50
 COMPARISON_TIMES = 16  # Times per failure at which series are compared with the baseline.
-MIN_EXAMINED_S = (
-    120.0  # A failure is examined for at least this long, since it takes a scrape and an evaluation to show.
-)
+MIN_EXAMINED_S = 120.0  # A failure is examined at least this long, since it takes a scrape and an evaluation to show.
 
 Samples = Mapping[Labels, bytes]
 
@@ -249,9 +247,8 @@ class AlertBaseline:
                     if is_corrected
                     else closest
                 )
-            if (
-                rule_index in guessed and silences[rule_index].cause not in MISSES
-            ):  # Only a miss matters if the guessed cause is wrong.
+            # Only a miss matters if the guessed cause is wrong.
+            if rule_index in guessed and silences[rule_index].cause not in MISSES:
                 del silences[rule_index]
         down_reasons = [silence.why for silence in silences.values() if silence.cause == PROMETHEUS_DOWN]
         is_down = {silence.cause for silence in silences.values()} - {FIRING} == {PROMETHEUS_DOWN}
@@ -282,17 +279,9 @@ def _explain_late_firings(
     reasons = {}
     for rule_index, firing in {firing.rule: firing for firing in reversed(firings)}.items():
         rule = watch.rules[rule_index]
-        if reason := _explain_late(watch.replicas_evaluating(rule), rule, firing, failure.from_s):
+        if reason := explain_late(watch.replicas_evaluating(rule), rule, firing, failure.from_s):
             reasons[rule_index] = reason
     return reasons
-
-
-def _explain_late(replicas: Sequence[PrometheusReplica], rule: PrometheusRule, firing: Firing, from_s: float) -> str:
-    """Explain why *firing* comes late for a failure that starts at *from_s*, or return "".
-
-    An exceeded group ``limit`` takes precedence over the other reasons.
-    """
-    return explain_over_limit(replicas, rule, from_s, firing.pending_s) or explain_late(replicas, rule, firing, from_s)
 
 
 def _explain_dropped_firings(watch: MonitoringObservation, firings: Iterable[Firing]) -> dict[Firing, str]:

@@ -1,7 +1,7 @@
 """Metrics of blackbox_exporter. A probe succeeds while its target answers and the target's dependencies are up."""
 
 from gxsim.loader.objects.ingresses import INGRESS, find_backends
-from gxsim.monitoring.base.addresses import pod_template, split_host_port
+from gxsim.monitoring.base.addresses import split_host_port
 from gxsim.monitoring.base.exporter import NONE, Exporter, ExposedSeries, ScrapeEndpoint
 from gxsim.monitoring.base.run import MonitoredRun
 from gxsim.monitoring.base.service_endpoints import manifests_by_key
@@ -20,7 +20,7 @@ def _success(run: MonitoredRun, endpoint: ScrapeEndpoint) -> list[ExposedSeries]
     """Return ``probe_success`` for the endpoint's target: a Service, an Ingress host or any other address."""
     scheme, _, rest = endpoint.target.rpartition("://")
     host, port = split_host_port(rest.partition("/")[0])
-    service = service_at(run, host, "" if endpoint.pod == NONE else pod_template(run, endpoint.pod).namespace)
+    service = service_at(run, host, "" if endpoint.pod == NONE else run.state.template_of(endpoint.pod).namespace)
     if service is None and (backends := run.cached(_ingress_backends).get(host)):
         return [ExposedSeries({}, any_of(*(_is_service_up(run, key) for key in backends)))]
     if service and service.ports and not scheme:

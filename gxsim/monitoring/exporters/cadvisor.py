@@ -12,7 +12,6 @@ import numpy as np
 from gxsim.kube.demand.containers import cpu_limit_milli, long_running_containers
 from gxsim.model.k8s.pod import Container
 from gxsim.model.prometheus.prometheus import KUBELET
-from gxsim.monitoring.base.addresses import pod_template
 from gxsim.monitoring.base.exporter import NONE, Exporter, ExposedSeries, MetricFunction, ScrapeEndpoint
 from gxsim.monitoring.base.run import MonitoredRun
 from gxsim.monitoring.base.signals import HISTORY_S, Signal, combine, constant, counter
@@ -79,7 +78,7 @@ def _pod_cgroups(run: MonitoredRun, pod: int, node: int, boots: Floats) -> Itera
 
     *boots* holds the boot times of *node* in seconds.
     """
-    template, running = pod_template(run, pod), run.column("pod_running", pod)
+    template, running = run.state.template_of(pod), run.column("pod_running", pod)
     containers = long_running_containers(template)
     uid = run.state.input_uid(pod) or f"{int(run.state.pod_draw_key[pod]):016x}"
     labels = {"id": f"/kubepods/pod{uid}", "namespace": template.namespace, "pod": run.state.pod_names[pod]}
@@ -94,10 +93,8 @@ def _pod_cgroups(run: MonitoredRun, pod: int, node: int, boots: Floats) -> Itera
         limit_cores=float(np.nan_to_num(cpu_limit_milli(template, ""), posinf=0.0)) / 1000,
         limit_bytes=sum(limits_bytes) if all(limits_bytes) else 0,
     )
-    starts_s, shares = (
-        run.container_starts_s(pod),
-        zip(_usage_shares(containers, "cpu"), _usage_shares(containers, "memory"), strict=True),
-    )
+    starts_s = run.container_starts_s(pod)
+    shares = zip(_usage_shares(containers, "cpu"), _usage_shares(containers, "memory"), strict=True)
     for container, (cpu_share, memory_share) in zip(containers, shares, strict=True):
         name = f"{uid}-{container.name}"
         container_labels = {

@@ -22,10 +22,8 @@ from gxsim.traffic.vectorized.tally import ANSWERED, VISITS
 from gxsim.util.kernels.histogram import edges_s
 
 BOUNDS_S = (0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, np.inf)  # DefBuckets of client_golang
-SAMPLE_INTERVAL_S, MAX_SAMPLES = (
-    15.0,
-    20_000,
-)  # The configured rate is sampled this often, up to this many times per run.
+# The configured rate is sampled this often, up to this many times per run.
+SAMPLE_INTERVAL_S, MAX_SAMPLES = 15.0, 20_000
 
 
 class LatencyHistogram(NamedTuple):
@@ -185,10 +183,8 @@ def _answered_share(run: MonitoredRun, step: str) -> Signal:
     health = run.health
     if "/" not in step:
         return ALWAYS
-    works, series = (
-        _is_up(health.states_without_data_plane.overall(service_vertex(step))),
-        health.intrinsic.series.get(step),
-    )
+    works = _is_up(health.states_without_data_plane.overall(service_vertex(step)))
+    series = health.intrinsic.series.get(step)
     if series is None:
         return works
     return product(works, step_signal(series.times_s, series.answering / series.believed.clip(min=1)))

@@ -41,9 +41,7 @@ MIN_BACKLOG = 0.5  # From this much fluid on, a queue more likely than not holds
 # Defaults of peer.gossip in Fabric's sampleconfig/core.yaml. A Model may set pullInterval.
 PUSH_FAN_OUT, PULL_FAN_OUT = 3, 3  # propagatePeerNum, pullPeerNum
 ALIVE_S, STATE_INFO_S = 5.0, 4.0  # aliveTimeInterval; publishStateInfoInterval and requestStateInfoInterval
-MESSAGES_PER_PULL = (
-    2  # Messages per pull that finds nothing new: a peer sends one request and, on average, one response.
-)
+MESSAGES_PER_PULL = 2  # In a pull that finds nothing new, a peer sends one request and, on average, one response.
 
 
 class ChannelFlow(NamedTuple):

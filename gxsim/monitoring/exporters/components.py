@@ -10,16 +10,9 @@ from gxsim.model.prometheus.prometheus import API_SERVER, ETCD, KUBE_PROXY, KUBE
 from gxsim.model.spec.model import ConsensusGroup
 from gxsim.monitoring.base.exporter import NONE, ExposedSeries, MetricFunction, ScrapeEndpoint
 from gxsim.monitoring.base.processes import process_nodes
-from gxsim.monitoring.base.run import MonitoredRun
+from gxsim.monitoring.base.run import MonitoredRun, host_runs, is_partitioned
 from gxsim.monitoring.base.signals import Signal, combine, constant, counter, interval_signal, step_signal, sum_signals
-from gxsim.monitoring.exporters.hosts import (
-    endpoint_node,
-    host_runs,
-    is_partitioned,
-    kubelet_runs,
-    rising_edges_s,
-    start_time,
-)
+from gxsim.monitoring.exporters.hosts import endpoint_node, kubelet_runs, rising_edges_s, start_time
 from gxsim.monitoring.promql.series import Floats
 
 CALL_RATE = 1.0  # Assumed reads per second of each process. Writes have the same rate.

@@ -7,7 +7,6 @@ import numpy as np
 
 from gxsim.model.catalogue.store_settings import SUPERUSER_CONNECTIONS
 from gxsim.model.spec.request_paths import Station
-from gxsim.monitoring.base.addresses import pod_template
 from gxsim.monitoring.base.exporter import NONE, Exporter, ExposedSeries, MetricFunction, ScrapeEndpoint
 from gxsim.monitoring.base.run import MonitoredRun
 from gxsim.monitoring.base.signals import (
@@ -86,7 +85,7 @@ def _data_bytes(run: MonitoredRun, pod: int) -> Signal | None:
 
     The data has grown during the history and keeps growing while any pod with the same PVCs runs.
     """
-    template, data = pod_template(run, pod), run.cached(_saved_data)
+    template, data = run.state.template_of(pod), run.cached(_saved_data)
     amounts = [data[key] for claim in template.claims if (key := f"{template.namespace}/{claim}") in data]
     if not amounts:
         return None
@@ -96,7 +95,7 @@ def _data_bytes(run: MonitoredRun, pod: int) -> Signal | None:
     same_claims = (
         other
         for other in local_health.pods(local_health.pod_workloads[pod])
-        if pod_template(run, other).claims == template.claims
+        if run.state.template_of(other).claims == template.claims
     )
     is_written = product(any_of(*(run.column("pod_running", other) for other in same_claims)), since(-grown_s))
     return counter(is_written.scaled(rate)).scaled(1, at_start - rate * grown_s)

@@ -11,7 +11,7 @@ import numpy as np
 from gxsim.kube.state.degradation import DISK_SLOW, OUTSIDE, change_times, links_at
 from gxsim.model.prometheus.prometheus import ETCD
 from gxsim.monitoring.base.exporter import Exporter, ExposedSeries, ScrapeEndpoint
-from gxsim.monitoring.base.run import MonitoredRun
+from gxsim.monitoring.base.run import MonitoredRun, is_partitioned
 from gxsim.monitoring.base.signals import HISTORY_S, Signal, combine, constant, counter, step_signal
 from gxsim.monitoring.exporters.components import (
     PROCESS_METRICS,
@@ -23,7 +23,7 @@ from gxsim.monitoring.exporters.components import (
     restarts_s,
 )
 from gxsim.monitoring.exporters.histograms import Observations, histogram
-from gxsim.monitoring.exporters.hosts import degradation_amount, endpoint_node, event_counter, is_partitioned
+from gxsim.monitoring.exporters.hosts import degradation_amount, endpoint_node, event_counter
 from gxsim.simulation.dependencies.delays import node_delays
 from gxsim.simulation.raft.members import member_nodes
 from gxsim.simulation.raft.profiles import PROFILES

@@ -4,7 +4,6 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from gxsim.model.k8s.pod import PodTemplate
-from gxsim.monitoring.base.addresses import pod_template
 from gxsim.monitoring.base.exporter import NONE, ScrapeEndpoint
 from gxsim.monitoring.base.run import MonitoredRun
 from gxsim.monitoring.exporters.programs import endpoint_settings, image_name
@@ -95,7 +94,7 @@ def _configured_hosts(run: MonitoredRun, endpoint: ScrapeEndpoint) -> list[HostM
 
     If any is a Service, return only those. Otherwise return only the text that is certain to be a host name.
     """
-    settings, namespace = endpoint_settings(run, endpoint), pod_template(run, endpoint.pod).namespace
+    settings, namespace = endpoint_settings(run, endpoint), run.state.template_of(endpoint.pod).namespace
     texts = [*((value, name) for name, value in settings.variables.items()), (settings.command, "")]
     hosts = [host for text, name in texts for host in extract_hosts(text, name)]
     services = [host for host in hosts if service_at(run, host.name, namespace)]
@@ -112,7 +111,7 @@ def _likely_workloads(run: MonitoredRun, endpoint: ScrapeEndpoint, database: Dat
     servers = [
         server
         for server in graph.workloads
-        if any(database.runs_in(pod_template(run, pod)) for pod in local_health.pods(server)[:1])
+        if any(database.runs_in(run.state.template_of(pod)) for pod in local_health.pods(server)[:1])
     ]
     dependencies = (
         dependency.target
@@ -130,7 +129,7 @@ def find_database(run: MonitoredRun, endpoint: ScrapeEndpoint, database: Databas
     """Find the database server that the exporter at *endpoint* reads. Return None if the input is ambiguous."""
     for host in _configured_hosts(run, endpoint)[:1]:
         return resolve_address(run, host.name, host.port or database.port, from_pod=endpoint.pod)
-    if database.runs_in(pod_template(run, endpoint.pod)):
+    if database.runs_in(run.state.template_of(endpoint.pod)):
         return route_to(run, ScrapeEndpoint(pod=endpoint.pod), from_pod=endpoint.pod)
     workloads = _likely_workloads(run, endpoint, database)
     if len(workloads) != 1:

@@ -1,14 +1,14 @@
 """Helpers for per-node exporters: when a host and its kubelet run, which pods ran on it, and common signals."""
 
-from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping
 
 import numpy as np
 
 from gxsim.monitoring.base.exporter import ExposedSeries, MetricFunction, ScrapeEndpoint
-from gxsim.monitoring.base.run import MonitoredRun
+from gxsim.monitoring.base.run import MonitoredRun, host_runs
 from gxsim.monitoring.base.signals import HISTORY_S, Signal, combine, constant, counter, step_signal, sum_signals
 from gxsim.monitoring.promql.series import Floats
+from gxsim.util.grouping import group_by
 
 NodeSignal = Callable[[MonitoredRun, int], Signal]
 
@@ -34,22 +34,8 @@ def pods_ever_on(run: MonitoredRun, node: int) -> list[int]:
 
 
 def _pods_by_node(run: MonitoredRun) -> Mapping[int, list[int]]:
-    running, pods = run.timeline.changes("pod_running"), defaultdict(list)
-    for pod in np.unique(running.rows[running.values > 0]).tolist():
-        pods[int(run.state.pod_node[pod])].append(pod)
-    return pods
-
-
-def is_partitioned(run: MonitoredRun, node: int) -> Signal:
-    """Return a signal that is 1 while *node* is partitioned from the control plane."""
-    return run.level("cut_off", run.state.nodes[node].name) if node >= 0 else constant(0.0)
-
-
-def host_runs(run: MonitoredRun, node: int) -> Signal:
-    """Return a signal that is 1 while the host of *node* runs, even if partitioned. External hosts always run."""
-    if node < 0:
-        return constant(1.0)
-    return combine(np.less_equal, run.column("node_down", node), is_partitioned(run, node))
+    running = run.timeline.changes("pod_running")
+    return group_by(np.unique(running.rows[running.values > 0]).tolist(), run.state.pod_node.item)
 
 
 def kubelet_runs(run: MonitoredRun, node: int) -> Signal:

@@ -12,7 +12,6 @@ from gxsim.kube.kubelet.storage_limits import ephemeral_storage_limit
 from gxsim.kube.state import PHASE_RUNNING, Event
 from gxsim.kube.state.volume_nodes import disk_nodes
 from gxsim.model.prometheus.prometheus import KUBELET
-from gxsim.monitoring.base.addresses import pod_template
 from gxsim.monitoring.base.exporter import Exporter, ExposedSeries, MetricFunction, ScrapeEndpoint
 from gxsim.monitoring.base.run import MonitoredRun
 from gxsim.monitoring.base.signals import Signal, combine, constant, counter, sum_signals
@@ -52,7 +51,9 @@ def _running_pods(run: MonitoredRun, node: int) -> Signal:
 
 def _running_containers(run: MonitoredRun, node: int) -> Signal:
     pods = pods_ever_on(run, node)
-    return sum_signals(run.column("pod_running", pod).scaled(len(pod_template(run, pod).containers)) for pod in pods)
+    return sum_signals(
+        run.column("pod_running", pod).scaled(len(run.state.template_of(pod).containers)) for pod in pods
+    )
 
 
 def _node_name(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedSeries]:
@@ -83,7 +84,7 @@ def _eviction_signal(run: MonitoredRun, pod: int, eviction: Event) -> str:
     """Return the name of the eviction signal whose threshold or limit caused the *eviction* of *pod*."""
     if eviction.resource == "memory":
         return "memory.available"
-    if eviction.message == (limit := ephemeral_storage_limit(pod_template(run, pod))).message:
+    if eviction.message == (limit := ephemeral_storage_limit(run.state.template_of(pod))).message:
         return limit.signal
     kubelet, node = run.case.model.kubelet, run.state.nodes[run.state.pod_node[pod]]
     if 1.0 - run.level("inodes_used", node.name).at(eviction.time_s) < kubelet.inodes_free:
@@ -95,7 +96,7 @@ def _mounted_pvcs(run: MonitoredRun, node: int) -> list[tuple[Mapping[str, str],
     """Return the labels and file system of each PVC with statistics on *node*, and its number of mounts over time."""
     users = defaultdict(list)
     for pod in pods_ever_on(run, node):
-        template = pod_template(run, pod)
+        template = run.state.template_of(pod)
         for claim in template.claims:
             users[template.namespace, claim].append(run.cached(has_sandbox, pod))
     return [
@@ -134,7 +135,7 @@ def _volume_stats(amount: Callable[[FileSystem], Signal]) -> MetricFunction:
 def _probes(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedSeries]:
     """Yield the probe counters. A probe succeeds while the application answers and fails while it runs but does not."""
     for pod in pods_ever_on(run, endpoint.node):
-        template, running = pod_template(run, pod), run.column("pod_running", pod)
+        template, running = run.state.template_of(pod), run.column("pod_running", pod)
         answering, stalled = run.column("pod_answering", pod), run.column("pod_stalled", pod)
         passes = combine(lambda answers, stalls: (answers > 0) & (stalls == 0), answering, stalled)
         results = {"successful": passes.during(running, 0.0), "failed": passes.scaled(-1.0, 1.0).during(running, 0.0)}

@@ -5,7 +5,7 @@ documented cluster.
 """
 
 from collections.abc import Callable, Iterator
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 import numpy as np
 
@@ -29,9 +29,13 @@ from gxsim.monitoring.exporters.requests import is_application
 from gxsim.simulation.dependencies.graph import CHANNEL, Vertex, group_vertex, service_vertex
 from gxsim.simulation.raft.profiles import group_profile
 from gxsim.simulation.results.consensus import LEADERS
-
-if TYPE_CHECKING:
-    from gxsim.monitoring.exporters.channel_flow import ChannelFlow, PeerWork
+lazy from gxsim.monitoring.exporters.channel_flow import (
+    ChannelFlow,
+    PeerWork,
+    compute_flow,
+    compute_peer_work,
+    messages_sent,
+)
 
 PEER, ORDERER, SUBMITTER, PROJECTOR = "peer", "orderer", "submitter", "projector"
 COMMIT_BOUNDS_S = (0.005, 0.01, 0.015, 0.05, 0.1, 1, 10)  # blockProcessingTimeOpts in core/ledger/kvledger/metrics.go
@@ -46,8 +50,6 @@ class ChannelMember(NamedTuple):
 
 
 def _flow_by_name(run: MonitoredRun, name: str) -> ChannelFlow:
-    from gxsim.monitoring.exporters.channel_flow import compute_flow  # Imported late: most clusters have no channel.
-
     return compute_flow(run, next(ledger for ledger in run.case.model.ledgers if ledger.name == name))
 
 
@@ -56,9 +58,6 @@ def _flow(run: MonitoredRun, member: ChannelMember) -> ChannelFlow:
 
 
 def _peer_work_by_name(run: MonitoredRun, name: str) -> list[PeerWork]:
-    from gxsim.monitoring.exporters.channel_flow import (
-        compute_peer_work,
-    )  # Imported late: most clusters have no channel.
 
     return compute_peer_work(run.cached(_flow_by_name, name))
 
@@ -158,8 +157,6 @@ def _commits(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[Observatio
 
 def _gossip(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedSeries]:
     """Yield the counter of gossip messages that a peer sends in all its channels."""
-    from gxsim.monitoring.exporters.channel_flow import messages_sent  # Imported late: most clusters have no channel.
-
     members = run.cached(_members)[PEER, endpoint.pod]
     rate = messages_sent([(_flow(run, member), list(member.ledger.peers)[member.peer]) for member in members])
     yield ExposedSeries({}, counter(rate, run.container_starts_s(endpoint.pod)))
@@ -181,11 +178,8 @@ def _log_writes(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[Observa
     """
     for member in run.cached(_members)[ORDERER, endpoint.pod]:
         flow, costs = _flow(run, member), member.ledger.costs
-        labels, starts_s, terms = (
-            {"channel": member.ledger.name},
-            run.container_starts_s(member.pod),
-            flow.channel.leader_terms,
-        )
+        labels, starts_s = {"channel": member.ledger.name}, run.container_starts_s(member.pod)
+        terms = flow.channel.leader_terms
         block_s = flow.block_size.scaled(costs.transaction_bytes / costs.write_rate_bytes, costs.write_s)
         yield Observations(labels, flow.blocks, sum_signals([block_s, _write_delay_s(run, member.pod)]), starts_s)
         profile = group_profile(

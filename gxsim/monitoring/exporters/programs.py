@@ -4,7 +4,6 @@ import re
 
 from gxsim.kube.datastores.container_settings import ContainerSettings, SettingsReader, objects_in
 from gxsim.model.k8s.pod import Container
-from gxsim.monitoring.base.addresses import pod_template
 from gxsim.monitoring.base.exporter import NONE, ScrapeEndpoint
 from gxsim.monitoring.base.run import MonitoredRun
 
@@ -24,7 +23,7 @@ def container_settings(run: MonitoredRun, pod: int) -> dict[str, ContainerSettin
 
 
 def _read_container_settings(run: MonitoredRun, pod: int) -> dict[str, ContainerSettings]:
-    template, reader = pod_template(run, pod), SettingsReader(run.state.cluster.configurations)
+    template, reader = run.state.template_of(pod), SettingsReader(run.state.cluster.configurations)
     spec = template.manifest.get("spec") or {}
     return {
         str(container.get("name")): reader.read(container, spec, template.namespace)

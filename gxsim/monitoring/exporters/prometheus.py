@@ -11,8 +11,8 @@ from gxsim.monitoring.base.addresses import join_host_port, pod_ip
 from gxsim.monitoring.base.exporter import NONE, Exporter, ExposedSeries, MetricFunction, ScrapeEndpoint
 from gxsim.monitoring.base.processes import PORTS, endpoint_at_port
 from gxsim.monitoring.base.run import MonitoredRun
-from gxsim.monitoring.base.signals import ALWAYS, HISTORY_S, Signal, all_of, constant, counter, step_signal, sum_signals
-from gxsim.monitoring.exporters.hosts import constant_metric
+from gxsim.monitoring.base.signals import ALWAYS, Signal, all_of, constant, counter, sum_signals
+from gxsim.monitoring.exporters.hosts import constant_metric, start_time
 from gxsim.monitoring.promql.series import Floats
 from gxsim.monitoring.scrape.reachability import reaches, reaches_api_server
 from gxsim.monitoring.scrape.replicas import workload_pods
@@ -31,8 +31,7 @@ def _process_counter(run: MonitoredRun, endpoint: ScrapeEndpoint, rate: Signal) 
 
 def process_start_time(run: MonitoredRun, endpoint: ScrapeEndpoint) -> list[ExposedSeries]:
     """Return the ``process_start_time_seconds`` series of the process at *endpoint*."""
-    starts_s = _starts_s(run, endpoint)
-    return [ExposedSeries({}, step_signal(starts_s, starts_s, -HISTORY_S).scaled(1.0, run.case.began_unix_s))]
+    return [ExposedSeries({}, start_time(run, _starts_s(run, endpoint)))]
 
 
 def _starts_s(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Floats:

@@ -15,7 +15,6 @@ import numpy as np
 from gxsim.kube.datastores.resolution import index_declared_stores
 from gxsim.kube.kubelet.disks import Replication
 from gxsim.kube.kubelet.replication_slots import ReplicationSlot, promote_standby
-from gxsim.monitoring.base.addresses import pod_template
 from gxsim.monitoring.base.exporter import Exporter, ExposedSeries, MetricFunction, ScrapeEndpoint
 from gxsim.monitoring.base.run import MonitoredRun
 from gxsim.monitoring.base.signals import NEVER, Signal, all_of, any_of, counter, interval_signal, step_signal
@@ -64,7 +63,7 @@ def _primary(replication: Replication, serving: list[Signal]) -> Signal:
 def _pods_by_pvc(run: MonitoredRun) -> dict[str, list[int]]:
     pods: dict[str, list[int]] = {}
     for pod in range(len(run.state.pod_names)):
-        template = pod_template(run, pod)
+        template = run.state.template_of(pod)
         for key in template.claim_keys:
             pods.setdefault(key, []).append(pod)
     return pods

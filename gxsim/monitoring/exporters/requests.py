@@ -6,7 +6,6 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.model.spec.call_tree import USER
-from gxsim.monitoring.base.addresses import pod_template
 from gxsim.monitoring.base.exporter import NONE, Exporter, ExposedSeries, MetricFunction, ScrapeEndpoint
 from gxsim.monitoring.base.run import MonitoredRun
 from gxsim.monitoring.base.signals import Signal, counter, step_signal
@@ -41,7 +40,7 @@ def steps_by_pod(run: MonitoredRun) -> dict[int, list[str]]:
 def _serves(run: MonitoredRun, endpoint: ScrapeEndpoint) -> bool:
     """Return True if *endpoint* is an application on a request path, other than a database or cache."""
     is_on_path = endpoint.pod in run.cached(steps_by_pod) and is_application(run, endpoint)
-    return is_on_path and not is_self_contained(pod_template(run, endpoint.pod))
+    return is_on_path and not is_self_contained(run.state.template_of(endpoint.pod))
 
 
 def _requests(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedSeries]:
@@ -72,7 +71,7 @@ def _latency_metric(rates: Callable[[LatencyHistogram], Iterable[tuple[Mapping[s
 
 def is_application(run: MonitoredRun, endpoint: ScrapeEndpoint) -> bool:
     """Return True if *endpoint* is the application container of a pod, not an exporter or other observer."""
-    containers = pod_template(run, endpoint.pod).containers if endpoint.pod != NONE and not endpoint.process else ()
+    containers = run.state.template_of(endpoint.pod).containers if endpoint.pod != NONE and not endpoint.process else ()
     return any(
         container.name == endpoint.container and (len(containers) == 1 or not container.is_observer)
         for container in containers
@@ -116,7 +115,7 @@ def _is_database(run: MonitoredRun, step: str) -> bool:
     """Return True if the pods of the Service *step* run a database other than Redis."""
     pods = run.health.intrinsic.pods(service_vertex(step))[:1] if "/" in step else []
     return any(
-        engine.runs_in(pod_template(run, pod)) for pod in pods for engine in DATABASES if engine.prefix != "redis"
+        engine.runs_in(run.state.template_of(pod)) for pod in pods for engine in DATABASES if engine.prefix != "redis"
     )
 
 

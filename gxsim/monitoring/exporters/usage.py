@@ -16,7 +16,6 @@ from gxsim.kube.kubelet.memory import MemoryStress, Stresses, pod_memory
 from gxsim.kube.state.degradation import CPU_STRESS, Degradation
 from gxsim.kube.state.usage import PodUsage, host_usage
 from gxsim.model.base.table import SOONEST_S
-from gxsim.monitoring.base.addresses import pod_template
 from gxsim.monitoring.base.run import MonitoredRun
 from gxsim.monitoring.base.signals import (
     HISTORY_S,
@@ -143,7 +142,7 @@ def _working_set(run: MonitoredRun, pod: int, is_stressed: Signal) -> Signal:
     Without a known usage it is half the request, or all of it while *is_stressed* is 1.
     """
     usage = run.cached(_pod_usage).for_pod(run.state, pod)
-    share = pod_memory(pod_template(run, pod), usage)
+    share = pod_memory(run.state.template_of(pod), usage)
     if usage is None:
         used = is_stressed.scaled(
             (1 - BASELINE_SHARE_OF_REQUEST) * share.used_bytes, BASELINE_SHARE_OF_REQUEST * share.used_bytes

@@ -140,9 +140,8 @@ def _apply_to_vectors(context: EvalContext, node: Binary, left: Vectors, right: 
     """Apply an arithmetic or comparison operator to two instant vectors."""
     many_side, one_side, side = (right, left, "left") if node.group == "right" else (left, right, "right")
     matching = context.cached(_match_labels, node, many_side.labels, one_side.labels, context.delays_name_removal)
-    one_present = one_side.present & many_side.present.any(
-        axis=0
-    )  # Prometheus ignores duplicates if the other side is empty.
+    # Prometheus ignores duplicates if the other side is empty.
+    one_present = one_side.present & many_side.present.any(axis=0)
     matching.match_groups.reject_duplicates(
         one_present,
         f"found duplicate series for the match group {{}} on the {side} hand-side of the operation; "

@@ -245,11 +245,8 @@ def _double_exponential_smoothing(windows: RangeWindows, smoothing: Floats, tren
     for name, factor in (("smoothing", smoothing), ("trend", trend)):
         if (fails := ((factor <= 0) | (factor >= 1)) & windows.present.any(axis=0)).any():
             raise QueryError(f"invalid {name} factor {factor[fails][0]:g}; write one between 0 and 1", fails)
-    result, smoothing, trend = (
-        windows.runs.values(windows.first),
-        windows.per_window(smoothing),
-        windows.per_window(trend),
-    )
+    result = windows.runs.values(windows.first)
+    smoothing, trend = windows.per_window(smoothing), windows.per_window(trend)
     for chunk, samples in windows.iter_samples(np.flatnonzero(_changes(windows))):
         values, alpha, beta = windows.runs.values(samples), smoothing[chunk], trend[chunk]
         level, slope = values[0], values[1] - values[0]

@@ -24,9 +24,7 @@ from gxsim.monitoring.scrape.scraped import ScrapedReplica
 from gxsim.util.rng import object_key
 
 MAX_FIXPOINT_ROUNDS = 400  # For rules that read their own series. Each round fixes at least one more evaluation.
-ExpandTemplate = Callable[
-    [str, Mapping[str, str], float], str
-]  # Expands a template with the labels and value of a series.
+ExpandTemplate = Callable[..., str]  # Expands a template with the *labels* and *value* of a series.
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -101,17 +99,7 @@ def evaluate_groups(
     rules read. Without *every_rule*, a recording rule that no alert reads is evaluated only on demand. With
     *step_by_step*, every evaluation is computed and none is interpolated.
     """
-
-    def expand(text: str, labels: Mapping[str, str], value: float) -> str:
-        return render(
-            text,
-            labels=labels,
-            value=value,
-            external_labels=external_labels,
-            external_url=external_url,
-            version=version,
-        )
-
+    expand = partial(render, external_labels=external_labels, external_url=external_url, version=version)
     engine = partial(PromQLEngine, version=version, lookback_ms=lookback_ms, subquery_step_ms=interval_ms)
     settings = _EvaluationSettings(
         engine=engine,
@@ -432,10 +420,7 @@ class RuleOutput:
         rule, series_labels = self._scheduled.rule, dict(labels)
         if not rule.is_alert:
             return to_labels({**series_labels, NAME: rule.name, **rule.labels})
-        expanded = {
-            name: self._expand(text, series_labels, value) if "{{" in text else text
-            for name, text in rule.labels.items()
-        }
+        expanded = {name: self._expand(text, labels=series_labels, value=value) for name, text in rule.labels.items()}
         return to_labels({**series_labels, NAME: "", **expanded, "alertname": rule.name})
 
 

@@ -5,7 +5,6 @@ https://prometheus.io/docs/prometheus/latest/configuration/configuration/#kubern
 """
 
 import re
-from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import lru_cache, partial
 from typing import Any, NamedTuple
@@ -25,7 +24,7 @@ from gxsim.model.k8s.cluster import Service, ServicePort
 from gxsim.model.k8s.names import split_key
 from gxsim.model.k8s.pod import Container, PodTemplate
 from gxsim.model.prometheus.prometheus import API_SERVER, KUBELET, Discovery
-from gxsim.monitoring.base.addresses import join_host_port, node_ip, pod_ip, pod_template
+from gxsim.monitoring.base.addresses import join_host_port, node_ip, pod_ip
 from gxsim.monitoring.base.exporter import NONE, ScrapeEndpoint
 from gxsim.monitoring.base.processes import PORTS, DeclaredPort, declared_ports, process_endpoints
 from gxsim.monitoring.base.run import MonitoredRun
@@ -37,6 +36,7 @@ from gxsim.monitoring.base.service_endpoints import (
 )
 from gxsim.monitoring.base.signals import ALWAYS, Signal, all_of
 from gxsim.monitoring.scrape.reachability import API_SERVICE
+from gxsim.util.grouping import group_by
 
 ADDRESS, META = "__address__", "__meta_kubernetes_"
 LabelPairs = tuple[tuple[str, str], ...]  # Unsorted labels. If a name repeats, the last value wins.
@@ -79,6 +79,7 @@ class TargetGroup(NamedTuple):
     labels: LabelPairs
     complete_prefixes: tuple[str, ...]
     targets: Callable[[], Iterable[DiscoveredTarget]]
+    namespace: str = ""  # Empty for cluster-scoped objects.
 
 
 def discover_targets(run: MonitoredRun, discovery: Discovery) -> Iterator[TargetGroup]:
@@ -93,11 +94,11 @@ def discover_targets(run: MonitoredRun, discovery: Discovery) -> Iterator[Target
         )
         return
     if discovery.role == "process":
-        groups = [("", TargetGroup((), (), partial(_process_targets, run, discovery)))]
+        groups = [TargetGroup((), (), partial(_process_targets, run, discovery))]
     else:
         groups = run.cached(ROLES[discovery.role])
-    for namespace, group in groups:
-        if not namespace or not discovery.namespaces or namespace in discovery.namespaces:
+    for group in groups:
+        if not group.namespace or not discovery.namespaces or group.namespace in discovery.namespaces:
             selected = group
             if discovery.as_endpoints:
                 selected = selected._replace(targets=partial(_exclude_terminating, run, selected))
@@ -154,25 +155,18 @@ def _label_names(role: str, part: str, key: str) -> tuple[str, str]:
 # ---- pods -----------------------------------------------------------------------------------------------------------
 
 
-def _pod_groups(run: MonitoredRun) -> list[tuple[str, TargetGroup]]:
-    """Return the namespace and target group of each pod template, for the role ``pod``."""
-    pods = defaultdict[PodTemplate, list[int]](list)
-    for pod in range(len(run.state.pod_names)):
-        pods[pod_template(run, pod)].append(pod)
-    return [
-        (
-            template.namespace,
-            TargetGroup(
-                _template_labels(template), TEMPLATE_LABEL_PREFIXES, partial(run.cached, _pod_targets, tuple(rows))
-            ),
-        )
-        for template, rows in pods.items()
-    ]
+def _pod_groups(run: MonitoredRun) -> list[TargetGroup]:
+    """Return the target group of each pod template, for the role ``pod``."""
+    groups = []
+    for template, rows in group_by(range(len(run.state.pod_names)), run.state.template_of).items():
+        targets = partial(run.cached, _pod_targets, tuple(rows))
+        groups.append(TargetGroup(_template_labels(template), TEMPLATE_LABEL_PREFIXES, targets, template.namespace))
+    return groups
 
 
 def _pod_targets(run: MonitoredRun, pods: tuple[int, ...]) -> list[DiscoveredTarget]:
     """Return a target for each port of *pods*, which share a template, and for each container without ports."""
-    template = pod_template(run, pods[0])
+    template = run.state.template_of(pods[0])
     ports = [(port.number, _port_labels(template, port)) for port in declared_ports(template)]
     with_ports = {port.container.name for port in declared_ports(template)}
     containers = (*template.containers, *template.init_containers)
@@ -244,11 +238,8 @@ def _port_labels(template: PodTemplate, port: DeclaredPort) -> LabelPairs:
 def _all_services(run: MonitoredRun) -> tuple[Service, ...]:
     """Return the Services of the cluster, adding ``default/kubernetes`` if the input lacks it."""
     services = run.state.cluster.services
-    return (
-        services
-        if any(service.key == KUBERNETES_SERVICE.key for service in services)
-        else (*services, KUBERNETES_SERVICE)
-    )
+    is_listed = any(service.key == KUBERNETES_SERVICE.key for service in services)
+    return services if is_listed else (*services, KUBERNETES_SERVICE)
 
 
 def _service_metadata(run: MonitoredRun, service: Service) -> Mapping[str, Any]:
@@ -263,10 +254,10 @@ def _service_labels(run: MonitoredRun, service: Service) -> LabelPairs:
     )
 
 
-def _service_groups(run: MonitoredRun) -> list[tuple[str, TargetGroup]]:
-    """Return the namespace and target group of each Service, for the role ``service``."""
+def _service_groups(run: MonitoredRun) -> list[TargetGroup]:
+    """Return the target group of each Service, for the role ``service``."""
     return [
-        (service.namespace, TargetGroup(_service_labels(run, service), (), partial(_service_targets, run, service)))
+        TargetGroup(_service_labels(run, service), (), partial(_service_targets, run, service), service.namespace)
         for service in run.cached(_all_services)
     ]
 
@@ -283,8 +274,8 @@ def _service_targets(run: MonitoredRun, service: Service) -> Iterator[Discovered
         )
 
 
-def _endpoints_groups(run: MonitoredRun, role: str = "endpoints") -> list[tuple[str, TargetGroup]]:
-    """Return the namespace and target group of each Service, for the role ``endpoints`` or ``endpointslice``.
+def _endpoints_groups(run: MonitoredRun, role: str = "endpoints") -> list[TargetGroup]:
+    """Return the target group of each Service, for the role ``endpoints`` or ``endpointslice``.
 
     The controllers copy the labels of a Service to its Endpoints and EndpointSlices.
     """
@@ -298,12 +289,8 @@ def _endpoints_groups(run: MonitoredRun, role: str = "endpoints") -> list[tuple[
             + _meta_labels(f"{role}_", name=service.name)
             + _object_labels(role, {"labels": copied})
         )
-        groups.append(
-            (
-                service.namespace,
-                TargetGroup(labels, SERVICE_LABEL_PREFIXES, partial(run.cached, _endpoints_targets, index, role)),
-            )
-        )
+        targets = partial(run.cached, _endpoints_targets, index, role)
+        groups.append(TargetGroup(labels, SERVICE_LABEL_PREFIXES, targets, service.namespace))
     return groups
 
 
@@ -334,7 +321,7 @@ def _pod_endpoint_targets(
     *role* is ``endpoints`` or ``endpointslice``. *listed* is 1 while the pod is an endpoint in *condition*, which is a
     key of ``CONDITIONS``.
     """
-    template, node = pod_template(run, pod), run.state.nodes[run.state.pod_node[pod]].name
+    template, node = run.state.template_of(pod), run.state.nodes[run.state.pod_node[pod]].name
     address_labels = _address_labels(role, condition, kind="Pod", name=run.state.pod_names[pod], node=node)
     declared = {port.number: _port_labels(template, port) for port in declared_ports(template)}
     served = [(number, port) for port in service.ports if (number := target_port(template, port))]
@@ -409,7 +396,7 @@ def _endpoint_port_labels(role: str, name: str, number: int, protocol: str) -> L
 # ---- nodes, Ingresses and processes ---------------------------------------------------------------------------------
 
 
-def _node_groups(run: MonitoredRun) -> list[tuple[str, TargetGroup]]:
+def _node_groups(run: MonitoredRun) -> list[TargetGroup]:
     """Return one cluster-scoped group with the kubelet of each node, for the role ``node``."""
     targets = []
     for row, node in enumerate(run.state.nodes):
@@ -422,17 +409,17 @@ def _node_groups(run: MonitoredRun) -> list[tuple[str, TargetGroup]]:
             *_object_labels("node", {"labels": node.labels, "annotations": node.annotations}),
         )
         targets.append(DiscoveredTarget(labels, run.column("node_exists", row)))
-    return [("", TargetGroup((), (), lambda: targets))]
+    return [TargetGroup((), (), lambda: targets)]
 
 
-def _ingress_groups(run: MonitoredRun) -> list[tuple[str, TargetGroup]]:
-    """Return the namespace and target group of each Ingress, for the role ``ingress``."""
+def _ingress_groups(run: MonitoredRun) -> list[TargetGroup]:
+    """Return the target group of each Ingress, for the role ``ingress``."""
     groups = []
     for key, ingress in manifests_by_key(run, "Ingress").items():
         namespace, name = split_key(key)
         labels = _meta_labels(namespace=namespace, ingress_name=name) + _object_labels("ingress", ingress["metadata"])
         spec = convert_to_current_version(dict(ingress)).get("spec") or {}
-        groups.append((namespace, TargetGroup(labels, (), partial(_ingress_targets, spec))))
+        groups.append(TargetGroup(labels, (), partial(_ingress_targets, spec), namespace))
     return groups
 
 
@@ -469,7 +456,7 @@ def _process_targets(run: MonitoredRun, discovery: Discovery) -> Iterator[Discov
             target_labels += _meta_labels(node_name=run.state.nodes[node].name)
         if pod != NONE and process != API_SERVER:
             target_labels += _meta_labels("pod_", name=run.state.pod_names[pod], container_name=endpoint.container)
-            target_labels += _template_labels(pod_template(run, pod))
+            target_labels += _template_labels(run.state.template_of(pod))
         yield DiscoveredTarget(target_labels + labels, _is_listed(run, endpoint), NONE, endpoint)
 
 
@@ -487,7 +474,7 @@ def _is_listed(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Signal:
     return all_of(run.column("pod_exists", pod), is_running, run.column_in("pod_terminating", pod, 0))
 
 
-ROLES: Mapping[str, Callable[[MonitoredRun], list[tuple[str, TargetGroup]]]] = {
+ROLES: Mapping[str, Callable[[MonitoredRun], list[TargetGroup]]] = {
     "pod": _pod_groups,
     "service": _service_groups,
     "endpoints": _endpoints_groups,

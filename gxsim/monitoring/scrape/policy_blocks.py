@@ -13,7 +13,6 @@ from gxsim.kube.apiserver.syntax import is_ip_address
 from gxsim.kube.netpol.peers import NetworkPeer, external_peer
 from gxsim.kube.state import pod_workload_key
 from gxsim.model.prometheus.prometheus import API_SERVER
-from gxsim.monitoring.base.addresses import pod_template
 from gxsim.monitoring.base.exporter import NONE, ScrapeEndpoint
 from gxsim.monitoring.base.processes import CONTROL_PLANE_PROCESSES, PORTS, declared_ports, process_endpoints
 from gxsim.monitoring.base.run import MonitoredRun
@@ -61,23 +60,16 @@ def blocks_to_api_server(run: MonitoredRun, pod: int) -> tuple[PolicyBlock, ...]
 def blocks_to_dns(run: MonitoredRun, pod: int) -> tuple[PolicyBlock, ...]:
     """Return the NetworkPolicy denials from *pod* to the cluster DNS pod that it can reach for the longest time."""
     refusals = run.health.denials
-    if pod == NONE or not refusals or not uses_cluster_dns(pod_template(run, pod)):
+    if pod == NONE or not refusals or not uses_cluster_dns(run.state.template_of(pod)):
         return ()
     service, _ = run.health.graph.resolve_target(Dependency(source=DNS, target=DNS))
     blocks_by_server = []
     for server in run.health.intrinsic.pods(service):
-        declared = [
-            declared_port.number
-            for declared_port in declared_ports(pod_template(run, server))
-            if declared_port.protocol == "UDP"
-        ]
+        ports = declared_ports(run.state.template_of(server))
+        declared = [declared_port.number for declared_port in ports if declared_port.protocol == "UDP"]
         port = DNS_PORT if DNS_PORT in declared or not declared else declared[0], "UDP"
-        blocks_by_server.append(
-            tuple(
-                PolicyBlock(pod, ScrapeEndpoint(pod=server), port, denial)
-                for denial in refusals.between(pod, server, *port)
-            )
-        )
+        denials = refusals.between(pod, server, *port)
+        blocks_by_server.append(tuple(PolicyBlock(pod, ScrapeEndpoint(pod=server), port, denial) for denial in denials))
     return _least_denied(run, blocks_by_server)
 
 
@@ -144,9 +136,6 @@ def _candidate_ports(run: MonitoredRun, endpoint: ScrapeEndpoint) -> list[Port]:
         return [(endpoint.port or None, "TCP")]
     if endpoint.process == API_SERVER:
         return [(port, "TCP") for port in PORTS[API_SERVER]]
-    declared = (
-        [declared_port.number for declared_port in declared_ports(pod_template(run, endpoint.pod))]
-        if endpoint.pod != NONE
-        else []
-    )
+    ports = declared_ports(run.state.template_of(endpoint.pod)) if endpoint.pod != NONE else ()
+    declared = [declared_port.number for declared_port in ports]
     return [(port, "TCP") for port in ([endpoint.port] if endpoint.port in declared else declared or [endpoint.port])]

@@ -1,6 +1,5 @@
 """Resolve a host name or IP address as a pod would, and find when requests to it are answered."""
 
-from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from functools import cached_property
 from typing import NamedTuple
@@ -11,7 +10,7 @@ from gxsim.kube.apiserver.syntax import is_ip_address
 from gxsim.kube.state import ENDPOINT_READY
 from gxsim.model.k8s.cluster import Service, ServicePort
 from gxsim.model.prometheus.prometheus import API_SERVER, KUBE_PROXY, NODE_EXPORTER
-from gxsim.monitoring.base.addresses import node_ip, pod_ip, pod_template
+from gxsim.monitoring.base.addresses import node_ip, pod_ip
 from gxsim.monitoring.base.exporter import NONE, ScrapeEndpoint
 from gxsim.monitoring.base.processes import (
     ON_ALL_NODES,
@@ -21,7 +20,7 @@ from gxsim.monitoring.base.processes import (
     process_endpoints,
     process_nodes,
 )
-from gxsim.monitoring.base.run import MonitoredRun
+from gxsim.monitoring.base.run import MonitoredRun, host_runs, is_partitioned
 from gxsim.monitoring.base.service_endpoints import (
     endpoint_signals,
     manifests_by_key,
@@ -46,6 +45,7 @@ from gxsim.simulation.dependencies.host_names import HostMention
 from gxsim.simulation.dependencies.partitions import dns_partition_state
 from gxsim.simulation.dependencies.propagation import FAILS, worst
 from gxsim.simulation.dependencies.references import ReferenceFinder
+from gxsim.util.grouping import group_by
 
 LOCALHOST = ("localhost", "127.0.0.1", "::1", "0.0.0.0", "")
 API_SERVICE = ("default", "kubernetes")
@@ -133,7 +133,7 @@ def resolve_address(run: MonitoredRun, host: str, port: int, *, from_pod: int) -
         return _sticky_destination(
             run, [(endpoint_at_port(run, pod, port), ALWAYS) for pod in hosts.pods[host]], from_pod
         )
-    if service := hosts.service(host, "" if from_pod == NONE else pod_template(run, from_pod).namespace):
+    if service := hosts.service(host, "" if from_pod == NONE else run.state.template_of(from_pod).namespace):
         return _resolve_service(run, service, host, port, from_pod)
     if is_api_server_host(run, host):
         return _resolve_api_server(run, from_pod)
@@ -152,7 +152,7 @@ def find_possible_pods(run: MonitoredRun, host: str, from_pod: int) -> Iterable[
         return hosts.host_port_pods.get(node_ip(run, hosts.nodes[host]), ())
     if host in hosts.pods:
         return hosts.pods[host]
-    service = hosts.service(host, "" if from_pod == NONE else pod_template(run, from_pod).namespace)
+    service = hosts.service(host, "" if from_pod == NONE else run.state.template_of(from_pod).namespace)
     if is_api_server_host(run, host) or (service and service.external_name):
         return range(len(run.state.pod_names))
     return member_pods(run, service) if service else ()
@@ -190,7 +190,7 @@ class _HostIndex:
     @cached_property
     def pods(self) -> Mapping[str, list[int]]:
         """The row indices of the pods that have each IP address."""
-        return _group_rows((pod_ip(self._run, pod), pod) for pod in range(len(self._run.state.pod_names)))
+        return group_by(range(len(self._run.state.pod_names)), lambda pod: pod_ip(self._run, pod))
 
     @cached_property
     def host_port_pods(self) -> Mapping[str, list[int]]:
@@ -200,7 +200,7 @@ class _HostIndex:
             [bool(template.host_network or template.host_ports) for template in state.templates], bool
         )
         pods = np.flatnonzero(uses_host_ports[state.pod_template] & (state.pod_node >= 0)).tolist()
-        return _group_rows((node_ip(self._run, int(state.pod_node[pod])), pod) for pod in pods)
+        return group_by(pods, lambda pod: node_ip(self._run, int(state.pod_node[pod])))
 
     def service(self, host: str, namespace: str) -> Service | None:
         """Return the Service at *host*, or None.
@@ -238,13 +238,6 @@ class _HostIndex:
         }
 
 
-def _group_rows(pairs: Iterable[tuple[str, int]]) -> dict[str, list[int]]:
-    groups = defaultdict[str, list[int]](list)
-    for key, row in pairs:
-        groups[key].append(row)
-    return dict(groups)
-
-
 def _on_localhost(port: int) -> ScrapeEndpoint:
     """Guess the process that listens on *port* of localhost from the default ports."""
     return ScrapeEndpoint(process=next((name for name, ports in PORTS.items() if port in ports), ""), port=port)
@@ -271,7 +264,7 @@ def _resolve_node_port(run: MonitoredRun, node: int, port: int, from_pod: int) -
 
 def _host_port_endpoint(run: MonitoredRun, pod: int, port: int) -> ScrapeEndpoint | None:
     """Return the endpoint of *pod* that listens on *port* of its node, or None."""
-    template = pod_template(run, pod)
+    template = run.state.template_of(pod)
     for declared in declared_ports(template):
         if port == declared.host_port or (template.host_network and port == declared.number):
             return endpoint_at_port(run, pod, declared.number)
@@ -325,7 +318,7 @@ def _resolve_service(run: MonitoredRun, service: Service, host: str, port: int, 
         (endpoint_at_port(run, pod, number), all_of(pods[pod], is_current))
         for pod in named_pods
         for service_port, is_current in service_ports
-        if (number := target_port(pod_template(run, pod), service_port))
+        if (number := target_port(run.state.template_of(pod), service_port))
     ]
     destination = _sticky_destination(
         run, [(endpoint, all_of(signal, is_resolved)) for endpoint, signal in offered], from_pod
@@ -337,7 +330,7 @@ def _resolve_service(run: MonitoredRun, service: Service, host: str, port: int, 
 
 def _pod_dns_labels(run: MonitoredRun, pod: int) -> tuple[str, ...]:
     """Return the DNS labels that can identify *pod* before its Service name (kubernetes/dns docs/specification.md)."""
-    hostname = (pod_template(run, pod).manifest.get("spec") or {}).get("hostname") or ""
+    hostname = (run.state.template_of(pod).manifest.get("spec") or {}).get("hostname") or ""
     return run.state.pod_names[pod], hostname, pod_ip(run, pod).replace(".", "-")
 
 
@@ -375,37 +368,24 @@ def _pod_responds(run: MonitoredRun, pod: int) -> Signal:
         run.column("pod_running", pod),
         run.column("pod_answering", pod),
         run.column_in("pod_stalled", pod, 0),
-        _host_runs(run, int(run.state.pod_node[pod])),
+        run.cached(host_runs, int(run.state.pod_node[pod])),
     )
 
 
 def _endpoint_responds(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Signal:
     """Return a signal that is 1 while the process at *endpoint* answers, ignoring the network."""
     if endpoint.pod == NONE:
-        return _host_runs(run, endpoint.node)
+        return run.cached(host_runs, endpoint.node)
     return run.cached(_sidecar_runs, endpoint.pod) if is_sidecar(run, endpoint) else pod_responds(run, endpoint.pod)
 
 
 def _sidecar_runs(run: MonitoredRun, pod: int) -> Signal:
-    return sidecar_runs(run, pod, _host_runs(run, int(run.state.pod_node[pod])))
-
-
-def _host_runs(run: MonitoredRun, node: int) -> Signal:
-    """Return a signal that is 1 while *node* is running. It is always 1 for ``NONE``."""
-    return ALWAYS if node == NONE else run.cached(_is_powered, node)
-
-
-def _is_powered(run: MonitoredRun, node: int) -> Signal:
-    """Return a signal that is 1 while *node* is running.
-
-    A partition from the control plane counts as one fault in ``node_down`` but stops nothing on the node.
-    """
-    return combine(np.less_equal, run.column("node_down", node), run.level("cut_off", run.state.nodes[node].name))
+    return sidecar_runs(run, pod, run.cached(host_runs, int(run.state.pod_node[pod])))
 
 
 def _reaches_control_plane(run: MonitoredRun, node: int) -> Signal:
     """Return a signal that is 1 while *node* is not partitioned from the control plane."""
-    return ALWAYS if node == NONE else combine(np.logical_not, run.level("cut_off", run.state.nodes[node].name))
+    return ALWAYS if node == NONE else combine(np.logical_not, is_partitioned(run, node))
 
 
 def _connected(run: MonitoredRun, caller: ScrapeEndpoint, endpoint: ScrapeEndpoint) -> Signal:
@@ -439,7 +419,7 @@ def _reaches_api_server(run: MonitoredRun, pod: int) -> Signal:
 
 def _resolves_dns(run: MonitoredRun, pod: int) -> Signal:
     """Return a signal that is 1 while cluster DNS answers *pod*. It is always 1 if the pod does not use it."""
-    if pod == NONE or not uses_cluster_dns(pod_template(run, pod)):
+    if pod == NONE or not uses_cluster_dns(run.state.template_of(pod)):
         return ALWAYS
     times_s, states = worst(run.health.states.overall(DNS), dns_partition_state(run.health.partitions, pod))
     return all_of(step_signal(times_s, states != FAILS), allowed_signal(run.cached(blocks_to_dns, pod)))

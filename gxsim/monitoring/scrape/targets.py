@@ -9,7 +9,7 @@ import numpy as np
 
 from gxsim.model.prometheus.labels import Labels, to_labels
 from gxsim.model.prometheus.prometheus import KUBELET, ScrapeConfig
-from gxsim.monitoring.base.addresses import node_ip, pod_ip, pod_template, split_host_port
+from gxsim.monitoring.base.addresses import node_ip, pod_ip, split_host_port
 from gxsim.monitoring.base.exporter import NONE, ScrapeEndpoint
 from gxsim.monitoring.base.processes import ON_ALL_NODES, PORTS, declared_ports, endpoint_at_port, process_endpoints
 from gxsim.monitoring.base.run import MonitoredRun
@@ -27,6 +27,7 @@ from gxsim.monitoring.scrape.reachability import (
     resolve_address,
 )
 from gxsim.monitoring.scrape.relabel import FILTER_ACTIONS, apply_relabelings, drops_all
+from gxsim.util.grouping import group_by
 from gxsim.util.units import duration_s
 
 POD_ROLES = ("pod", "endpoints", "endpointslice")
@@ -239,7 +240,7 @@ def _discovered_endpoint(
     host, port = split_host_port(request.address)
     if origin.pod == NONE or host != pod_ip(run, origin.pod):
         return None
-    template, default_port = pod_template(run, origin.pod), _default_port(request)
+    template, default_port = run.state.template_of(origin.pod), _default_port(request)
     declared = {declared_port.number for declared_port in declared_ports(template)}
     if template.host_network and port and port not in declared:
         on_host = resolve_address(run, host, port, from_pod=NONE)
@@ -277,10 +278,8 @@ def _resolve_proxied(run: MonitoredRun, request: ScrapeRequest, from_pod: int) -
 
 
 def _pods_by_name(run: MonitoredRun) -> Mapping[tuple[str, str], list[int]]:
-    pods: dict[tuple[str, str], list[int]] = {}
-    for pod, name in enumerate(run.state.pod_names):
-        pods.setdefault((pod_template(run, pod).namespace, name), []).append(pod)
-    return pods
+    names = run.state.pod_names
+    return group_by(range(len(names)), lambda pod: (run.state.template_of(pod).namespace, names[pod]))
 
 
 def _with_request(destination: Destination, path: str, probed: str, condition: Signal) -> Destination:

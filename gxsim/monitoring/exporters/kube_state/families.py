@@ -12,9 +12,8 @@ from gxsim.monitoring.base.exporter import ExposedSeries
 from gxsim.monitoring.base.run import MonitoredRun
 from gxsim.monitoring.base.signals import ABSENT, ALWAYS, NEVER, Signal, combine, constant, step_signal
 
-MetricFamily = Callable[
-    [MonitoredRun], Iterable[ExposedSeries]
-]  # Yields the series of one metric, which are the same at every endpoint.
+# Yields the series of one metric, which are the same at every endpoint.
+MetricFamily = Callable[[MonitoredRun], Iterable[ExposedSeries]]
 Sample = tuple[Mapping[str, str], float | None]  # Extra labels and a value. None means no sample.
 # The state of an object from each time on. None once it is deleted.
 type Versions[T] = Sequence[tuple[float, T | None]]

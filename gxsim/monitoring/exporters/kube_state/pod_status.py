@@ -1,6 +1,5 @@
 """The status of each pod and its containers over a run, as the API server stores it."""
 
-from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from functools import cached_property
 from typing import NamedTuple
@@ -15,6 +14,7 @@ from gxsim.model.k8s.pod import BACK_OFF, CONFIG_ERROR, STARTING, Pod
 from gxsim.monitoring.base.run import MonitoredRun
 from gxsim.monitoring.base.signals import ALWAYS, Signal, all_of, combine, since, step_signal
 from gxsim.monitoring.exporters.kube_state.families import KubeObject, negate, snapshot_s
+from gxsim.util.grouping import group_by
 
 WAITING, RUNNING, TERMINATED = "waiting", "running", "terminated"
 PULL_FAILURES = ("ImagePullBackOff", "ErrImageNeverPull")  # Both Event reasons and container waiting reasons.
@@ -27,11 +27,9 @@ class ContainerExit(NamedTuple):
     code: int
 
 
-COMPLETED, OUT_OF_MEMORY, NODE_LOST = (
-    ContainerExit("Completed", 0),
-    ContainerExit("OOMKilled", EXIT_KILLED),
-    ContainerExit("Unknown", EXIT_UNKNOWN),
-)
+COMPLETED = ContainerExit("Completed", 0)
+OUT_OF_MEMORY = ContainerExit("OOMKilled", EXIT_KILLED)
+NODE_LOST = ContainerExit("Unknown", EXIT_UNKNOWN)
 
 
 class ContainerStatus(NamedTuple):
@@ -213,10 +211,7 @@ def kind_and_name(owner: Owner) -> tuple[str, str]:
 
 def events_by_object(run: MonitoredRun) -> dict[tuple[str, str], list[Event]]:
     """Group the Events of the run by the kind and name of their object."""
-    events = defaultdict[tuple[str, str], list[Event]](list)
-    for event in run.timeline.events:
-        events[event.kind, event.name].append(event)
-    return dict(events)
+    return group_by(run.timeline.events, lambda event: (event.kind, event.name))
 
 
 def _kubelet_reports(run: MonitoredRun, node: int) -> Signal:

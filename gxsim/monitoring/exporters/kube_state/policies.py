@@ -42,14 +42,12 @@ from gxsim.monitoring.exporters.kube_state.families import (
     versions_by_key,
 )
 from gxsim.monitoring.exporters.kube_state.pod_status import PodHistory, kind_and_name, pod_histories
+from gxsim.util.grouping import group_by
 
 TARGET_TYPES = {UTILIZATION: "utilization", AVERAGE_VALUE: "average", VALUE: "value"}
 Object = Mapping[str, Any]
-API_VERSIONS = {
-    "Job": "batch/v1",
-    "CronJob": "batch/v1",
-    "ReplicationController": "v1",
-}  # Other controllers are in apps/v1.
+# Other controllers are in apps/v1.
+API_VERSIONS = {"Job": "batch/v1", "CronJob": "batch/v1", "ReplicationController": "v1"}
 
 
 def _hpas(run: MonitoredRun) -> list[tuple[KubeObject, Versions[HorizontalPodAutoscaler]]]:
@@ -109,10 +107,7 @@ class PDBStatusSignals(NamedTuple):
 
 
 def _pods_by_template(run: MonitoredRun) -> dict[int, list[PodHistory]]:
-    pods = defaultdict[int, list[PodHistory]](list)
-    for pod in run.cached(pod_histories):
-        pods[int(run.state.pod_template[pod.row])].append(pod)
-    return dict(pods)
+    return group_by(run.cached(pod_histories), lambda pod: int(run.state.pod_template[pod.row]))
 
 
 def _expected_pods(run: MonitoredRun, pdb: PodDisruptionBudget, pods: list[PodHistory]) -> Signal:
@@ -206,11 +201,10 @@ def _is_charged(pod: PodHistory) -> Signal:
 
 def _charged_objects(run: MonitoredRun) -> dict[str, list[tuple[Object, Signal]]]:
     """Return, per namespace, the manifest of each kind of object that quotas count and its number over time."""
-    objects, by_template = defaultdict[str, list[tuple[Object, Signal]]](list), defaultdict[int, list[Signal]](list)
-    for pod in run.cached(pod_histories):
-        by_template[int(run.state.pod_template[pod.row])].append(_is_charged(pod))
-    for row, charged in by_template.items():
-        objects[run.state.templates[row].namespace].append((run.state.templates[row].manifest, sum_counts(charged)))
+    objects = defaultdict[str, list[tuple[Object, Signal]]](list)
+    for row, pods in run.cached(_pods_by_template).items():
+        template = run.state.templates[row]
+        objects[template.namespace].append((template.manifest, sum_counts(map(_is_charged, pods))))
     claims: dict[str, list[tuple[float, Claim | None]]] = versions_by_key(run.timeline.objects.claims)
     for claim, is_current in (period for versions in claims.values() for period in version_periods(versions)):
         objects[claim.namespace].append((claim.manifest, is_current))

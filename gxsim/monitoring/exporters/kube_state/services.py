@@ -1,6 +1,6 @@
 """Service and Endpoints metrics (kube-state-metrics docs/metrics/service)."""
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import NamedTuple
 
 import numpy as np
@@ -37,20 +37,18 @@ class AddressReadiness(NamedTuple):
     not_ready: Signal
 
 
-def _services(run: MonitoredRun) -> dict[tuple[str, str], Versions[Service]]:
-    return dict(
-        policy_versions(
-            run, lambda policies: {(service.namespace, service.name): service for service in policies.cluster.services}
-        )
+def _services(run: MonitoredRun) -> Mapping[tuple[str, str], Versions[Service]]:
+    return policy_versions(
+        run, lambda policies: {(service.namespace, service.name): service for service in policies.cluster.services}
     )
 
 
-def _service_family(samples: Callable[[Service], Iterable[Sample]], label: str = "service") -> MetricFamily:
-    """Build a metric from the *samples* of each version of each Service, whose name goes into *label*."""
+def _service_family(samples: Callable[[Service], Iterable[Sample]]) -> MetricFamily:
+    """Build a metric from the *samples* of each version of each Service."""
 
     def family(run: MonitoredRun) -> Iterator[ExposedSeries]:
         for (namespace, name), versions in run.cached(_services).items():
-            yield from object_from_versions(versions, namespace=namespace, **{label: name}).versioned_series(
+            yield from object_from_versions(versions, namespace=namespace, service=name).versioned_series(
                 versions, samples
             )
 

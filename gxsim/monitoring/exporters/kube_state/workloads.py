@@ -3,7 +3,6 @@
 Their status follows calculateStatus, computeReplicaStatus and updateDaemonSetStatus in kubernetes pkg/controller.
 """
 
-from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from operator import attrgetter
 
@@ -40,7 +39,7 @@ from gxsim.monitoring.exporters.kube_state.families import (
     version_periods,
 )
 from gxsim.monitoring.exporters.kube_state.nodes import node_taints
-from gxsim.monitoring.exporters.kube_state.pod_status import PodHistory
+from gxsim.util.grouping import group_by
 
 PROGRESS_REASONS = ("ReplicaSetUpdated", "NewReplicaSetAvailable", "ProgressDeadlineExceeded")
 UPDATING, COMPLETE, DEADLINE_EXCEEDED = range(3)  # Indices into PROGRESS_REASONS.
@@ -98,11 +97,8 @@ def _progressing_reason(deployment: WorkloadHistory) -> Signal:
 
     Pods that fail after a completed rollout do not change it.
     """
-    present, updated, available = (
-        _active_replicas(deployment),
-        _updated_replicas(deployment),
-        _available_replicas(deployment),
-    )
+    present, updated = _active_replicas(deployment), _updated_replicas(deployment)
+    available = _available_replicas(deployment)
     late_s = [event.time_s for event in deployment.events if event.reason == PROGRESS_REASONS[DEADLINE_EXCEEDED]]
     counts = (deployment.replicas, present, updated, available)
     times_s = np.unique(np.concatenate([late_s, *(count.times_s for count in counts)]))
@@ -192,12 +188,8 @@ def _update_revisions(stateful_set: WorkloadHistory) -> dict[str, Signal]:
 def _count_at_revision(stateful_set: WorkloadHistory, revisions: Mapping[str, Signal]) -> Signal:
     """Count the pods whose revision is the one currently active in *revisions*."""
     return stateful_set.count(
-        lambda pod: all_of(pod.is_not_terminating, revisions.get(_revision(pod.template.labels), NEVER))
+        lambda pod: all_of(pod.is_not_terminating, revisions.get(pod.template.labels.get(REVISION_LABEL, ""), NEVER))
     )
-
-
-def _revision(labels: Mapping[str, str]) -> str:
-    return labels.get(REVISION_LABEL, "")
 
 
 def _updated_pods(stateful_set: WorkloadHistory) -> Signal:
@@ -261,9 +253,8 @@ def _should_run(run: MonitoredRun, template: PodTemplate, node: int) -> Signal:
 
 def _counts_per_node(daemon_set: WorkloadHistory) -> Iterator[tuple[Signal, ...]]:
     """Yield the contribution of each node to the status fields in ``DAEMON_SET_COUNTS``, in that order."""
-    run, on_node = daemon_set.run, defaultdict[int, list[PodHistory]](list)
-    for pod in daemon_set.pods:
-        on_node[int(run.state.pod_ordinal[pod.row])].append(pod)
+    run = daemon_set.run
+    on_node = group_by(daemon_set.pods, lambda pod: int(run.state.pod_ordinal[pod.row]))
     templates = [(owner.template, is_current) for owner, is_current in version_periods(daemon_set.versions)]
     is_updated = daemon_set.revision_signals(revision_name)
     for node in range(len(run.state.nodes)):
