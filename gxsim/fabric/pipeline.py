@@ -13,10 +13,9 @@ from dataclasses import dataclass, fields, replace
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.fabric.broadcast import PersistentStreams, taken_s
 from gxsim.fabric.channel import NO_TRANSACTIONS, Channel, Transactions, TransactionSpan, concatenate
-from gxsim.fabric.endorsement import Endorsers
-from gxsim.fabric.peers import Peers
+from gxsim.fabric.leader_terms import PersistentStreams, taken_s
+from gxsim.fabric.peers import Endorsers, Peers
 from gxsim.fabric.submitters import Submitters
 from gxsim.model.spec.ledger import ENVELOPE, LOST, PERSISTENT
 from gxsim.traffic.vectorized.servers import IntermittentServers

@@ -10,9 +10,8 @@ from hypothesis import strategies as st
 import gxsim
 from gxsim.analysis.questions.scenario.simulate import simulate
 from gxsim.errors import ScenarioError
-from gxsim.fabric.broadcast import PersistentStreams
 from gxsim.fabric.channel import Channel, TransactionSpan, poisson_arrivals
-from gxsim.fabric.leader_terms import LeaderTerms
+from gxsim.fabric.leader_terms import LeaderTerms, PersistentStreams
 from gxsim.fabric.pipeline import simulate_transactions
 from gxsim.fabric.series import LedgerSeries, ledger_series
 from gxsim.fabric.tables import client_table, latency_table

@@ -8,7 +8,7 @@ between two changes are counted. All times are Unix milliseconds.
 
 from bisect import bisect_left
 from collections import defaultdict, deque
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto
 from functools import cache, partial
@@ -263,7 +263,15 @@ def dispatch(
             for key in find_groups(labels):
                 groups[key][replica].append(labels)
     for (route, _), members in groups.items():
-        timing = _route_timing(route, spans, punctual or IntervalSet(), until_ms)
+        timing = _RouteTiming(
+            wait_ms=round(route.group_wait_s * 1000),
+            interval_ms=round(route.group_interval_s * 1000),
+            repeat_ms=round(route.repeat_interval_s * 1000),
+            mute={name: spans(name) for name in route.mute_time_intervals},
+            active={name: spans(name) for name in route.active_time_intervals},
+            punctual=punctual or IntervalSet(),
+            until_ms=until_ms,
+        )
         changes = {replica: _collect_changes(replica.alerts, alerts) for replica, alerts in members.items()}
         alerts = list(dict.fromkeys(labels for alerts in members.values() for labels in alerts))
         for integration in dict.fromkeys(routing.receivers[route.receiver]):
@@ -298,21 +306,6 @@ def _order_peers(routing: Routing, processes: Sequence[AlertmanagerProcess]) -> 
             log_begin_ms = process.begin_ms
         yield _Peer(process, PostedAlerts(process.posts, routing.inhibit_rules), ends_ms, log_begin_ms)
         ends_ms += (process.end_ms,)
-
-
-def _route_timing(
-    route: AlertmanagerRoute, spans: Callable[[str], IntervalSet], punctual: IntervalSet, until_ms: int
-) -> _RouteTiming:
-    """Collect the timers of *route* in milliseconds. *spans* returns the active times of a named time interval."""
-    return _RouteTiming(
-        wait_ms=round(route.group_wait_s * 1000),
-        interval_ms=round(route.group_interval_s * 1000),
-        repeat_ms=round(route.repeat_interval_s * 1000),
-        mute={name: spans(name) for name in route.mute_time_intervals},
-        active={name: spans(name) for name in route.active_time_intervals},
-        punctual=punctual,
-        until_ms=until_ms,
-    )
 
 
 def _collect_changes(posted: PostedAlerts, alerts: Sequence[Labels]) -> list[_AlertChange]:

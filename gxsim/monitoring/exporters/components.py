@@ -1,14 +1,15 @@
-"""Signals and metrics that all Kubernetes components share: uptime, build info and API client requests."""
+"""Metrics of kube-scheduler, kube-controller-manager and kube-proxy, and those that all Kubernetes components share."""
 
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
 import numpy as np
 
+from gxsim.kube.state import PENDING
 from gxsim.model.k8s.release import Release
-from gxsim.model.prometheus.prometheus import API_SERVER, ETCD, KUBE_PROXY, KUBELET
+from gxsim.model.prometheus.prometheus import API_SERVER, CONTROLLER_MANAGER, ETCD, KUBE_PROXY, KUBELET, SCHEDULER
 from gxsim.model.spec.model import ConsensusGroup
-from gxsim.monitoring.base.exporter import NONE, ExposedSeries, MetricFunction, ScrapeEndpoint
+from gxsim.monitoring.base.exporter import NONE, Exporter, ExposedSeries, MetricFunction, ScrapeEndpoint
 from gxsim.monitoring.base.processes import process_nodes
 from gxsim.monitoring.base.run import MonitoredRun, host_runs, is_partitioned
 from gxsim.monitoring.base.signals import Signal, combine, constant, counter, interval_signal, step_signal, sum_signals
@@ -22,6 +23,7 @@ COMPONENT_ASSUMPTIONS = {
     ),
     "process_start_time_seconds": "processes started three days before the run",
 }
+TOKEN_CACHE_S = 10.0  # CacheTTL of NewDelegatingAuthenticationOptions in apiserver pkg/server/options/authentication.go
 
 
 class EtcdFailures(NamedTuple):
@@ -150,3 +152,73 @@ COMPONENT_METRICS: dict[str, MetricFunction] = {
     "kubernetes_build_info": _build_info,
     "rest_client_requests_total": _client_requests,
 }
+
+
+def _answers_with_token(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Signal:
+    """Return a signal that is 1 while the process runs and can verify the token of a scrape."""
+    return component_runs(run, endpoint).during(run.cached(can_authenticate_scrapes, TOKEN_CACHE_S), 0.0)
+
+
+def _is_leader(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Signal:
+    """Return a signal that is 1 while the process holds its Lease. Without leader election it is always 1."""
+    node, is_elected = endpoint_node(run, endpoint), run.case.model.control_plane.leader_election
+    leader, renews = run.level("control_plane_leader"), run.level("apiserver_up")
+    return combine(lambda leaders, is_up: ((leaders == node) & (is_up > 0)) | (not is_elected), leader, renews)
+
+
+def _leader_status(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedSeries]:
+    """Yield ``leader_election_master_status``, or nothing if leader election is disabled."""
+    if run.case.model.control_plane.leader_election:
+        yield ExposedSeries({"name": endpoint.process}, _is_leader(run, endpoint))
+
+
+def _unbound_pods(run: MonitoredRun) -> Signal:
+    """Count the pods that exist but have no node."""
+    bindings = run.timeline.changes("pod_node")
+    created = run.timeline.changes("pod_exists")
+    created_s = np.full(len(run.state.pod_names), np.inf)
+    np.minimum.at(created_s, created.rows, created.times_s)
+    bound_at_creation = bindings.rows[bindings.times_s <= created_s[bindings.rows]]
+    return sum_signals(
+        combine(
+            lambda node, exists: (node == PENDING) & (exists > 0),
+            run.column("pod_node", pod),
+            run.column("pod_exists", pod),
+        )
+        for pod in np.setdiff1d(created.rows, bound_at_creation).tolist()
+    )
+
+
+def _pending_pods(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedSeries]:
+    """Yield ``scheduler_pending_pods``: the pods without a node on the leading scheduler, and 0 on the others."""
+    yield ExposedSeries({"queue": "unschedulable"}, run.cached(_unbound_pods).during(_is_leader(run, endpoint), 0.0))
+
+
+SCHEDULER_METRICS = Exporter(
+    name=SCHEDULER,
+    serves=lambda run, endpoint: endpoint.process == SCHEDULER and endpoint.path.endswith("/metrics"),
+    answers=_answers_with_token,
+    metrics={
+        **COMPONENT_METRICS,
+        "leader_election_master_status": _leader_status,
+        "scheduler_pending_pods": _pending_pods,
+    },
+    not_simulated={"scheduler_*_duration_seconds_*": "scheduling latency"},
+    assumptions={**COMPONENT_ASSUMPTIONS, "scheduler_pending_pods": "every unscheduled pod counts as unschedulable"},
+)
+CONTROLLER_MANAGER_METRICS = Exporter(
+    name=CONTROLLER_MANAGER,
+    serves=lambda run, endpoint: endpoint.process == CONTROLLER_MANAGER and endpoint.path.endswith("/metrics"),
+    answers=_answers_with_token,
+    metrics={**COMPONENT_METRICS, "leader_election_master_status": _leader_status},
+    not_simulated={"workqueue_*": "controller work queues"},
+    assumptions=COMPONENT_ASSUMPTIONS,
+)
+KUBE_PROXY_METRICS = Exporter(
+    name=KUBE_PROXY,
+    serves=lambda run, endpoint: endpoint.process == KUBE_PROXY and endpoint.path.endswith("/metrics"),
+    answers=component_runs,
+    metrics=COMPONENT_METRICS,
+    not_simulated={"kubeproxy_*": "kube-proxy sync duration"},
+    assumptions=COMPONENT_ASSUMPTIONS,
+)

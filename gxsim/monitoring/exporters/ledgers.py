@@ -29,7 +29,7 @@ from gxsim.monitoring.exporters.requests import is_application
 from gxsim.simulation.dependencies.graph import CHANNEL, Vertex, group_vertex, service_vertex
 from gxsim.simulation.raft.profiles import group_profile
 from gxsim.simulation.results.consensus import LEADERS
-lazy from gxsim.monitoring.exporters.channel_flow import (
+lazy from gxsim.monitoring.exporters.channel_flow import (  # Most clusters have no channel.
     ChannelFlow,
     PeerWork,
     compute_flow,

@@ -4,7 +4,7 @@ from gxsim.monitoring.base.exporter import Exporter
 from gxsim.monitoring.exporters.api_server import API_SERVER_METRICS
 from gxsim.monitoring.exporters.blackbox import BLACKBOX
 from gxsim.monitoring.exporters.cadvisor import CADVISOR
-from gxsim.monitoring.exporters.controllers import CONTROLLER_MANAGER_METRICS, KUBE_PROXY_METRICS, SCHEDULER_METRICS
+from gxsim.monitoring.exporters.components import CONTROLLER_MANAGER_METRICS, KUBE_PROXY_METRICS, SCHEDULER_METRICS
 from gxsim.monitoring.exporters.coredns import COREDNS_METRICS
 from gxsim.monitoring.exporters.databases import DATABASE_EXPORTERS
 from gxsim.monitoring.exporters.etcd import ETCD_METRICS

@@ -19,7 +19,7 @@ from gxsim.monitoring.promql.grouping import (
     signatures,
     take_rows,
 )
-from gxsim.monitoring.promql.label_functions import check_label_name
+from gxsim.monitoring.promql.instant_functions import check_label_name
 from gxsim.monitoring.promql.series import Bools, Floats, QueryError, Vectors
 from gxsim.monitoring.promql.syntax import Aggregation, String
 

@@ -11,8 +11,12 @@ from numpy.typing import ArrayLike
 from gxsim.model.prometheus.labels import Labels
 from gxsim.monitoring.promql.aggregations import aggregate
 from gxsim.monitoring.promql.grouping import DROP_NAME_MARKER, METADATA, EvalContext, LabelGroups, drop_labels, scalar
-from gxsim.monitoring.promql.instant_functions import DATE_FUNCTIONS, FLOAT_ONLY_FUNCTIONS, INSTANT_FUNCTIONS
-from gxsim.monitoring.promql.label_functions import absent_labels
+from gxsim.monitoring.promql.instant_functions import (
+    DATE_FUNCTIONS,
+    FLOAT_ONLY_FUNCTIONS,
+    INSTANT_FUNCTIONS,
+    absent_labels,
+)
 from gxsim.monitoring.promql.operators import apply_binary
 from gxsim.monitoring.promql.range_functions import range_functions
 from gxsim.monitoring.promql.runs import RangeWindows, RunTable

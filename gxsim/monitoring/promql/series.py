@@ -52,6 +52,18 @@ class TimeSeries:
             is_stale=np.broadcast_to(np.asarray(is_stale, bool), start_ms.shape),
         )
 
+    def trim(self, skipped: Ints, kept: Bools) -> TimeSeries:
+        """Return the runs that are *kept*, each without its first *skipped* samples."""
+        return TimeSeries(
+            labels=self.labels,
+            start_ms=(self.start_ms + skipped * self.step_ms)[kept],
+            step_ms=self.step_ms[kept],
+            count=(self.count - skipped)[kept],
+            value=(self.value + skipped * self.increment)[kept],
+            increment=self.increment[kept],
+            is_stale=self.is_stale[kept],
+        )
+
     def samples(self) -> tuple[Ints, Floats, Bools]:
         """Expand the runs into the timestamp in milliseconds, the value and the staleness flag of every sample."""
         run = np.repeat(np.arange(len(self.count)), self.count)

@@ -13,8 +13,7 @@ import numpy as np
 from gxsim.model.prometheus.labels import NAME, Labels, to_labels
 from gxsim.model.prometheus.prometheus import PrometheusRule
 from gxsim.monitoring.promql.series import Ints
-from gxsim.monitoring.rules.results import ResultRuns, RuleResults, assign_rows
-from gxsim.monitoring.rules.schedule import EvaluationSchedule
+from gxsim.monitoring.rules.results import EvaluationSchedule, ResultRuns, RuleResults, assign_rows
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)

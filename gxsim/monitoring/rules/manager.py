@@ -17,9 +17,15 @@ from gxsim.monitoring.promql.syntax import parse
 from gxsim.monitoring.promql.templates import render, uses_value
 from gxsim.monitoring.rules.alert_states import Activation, AlertStates, ForRestoreSettings, RuleEvaluation
 from gxsim.monitoring.rules.dependencies import ScheduledRule, find_upstream, find_writers, reach_ms
-from gxsim.monitoring.rules.results import ResultRuns, RuleResults, assign_rows, expand_counts
+from gxsim.monitoring.rules.results import (
+    EvaluationSchedule,
+    Lifetimes,
+    ResultRuns,
+    RuleResults,
+    assign_rows,
+    expand_counts,
+)
 from gxsim.monitoring.rules.sampling import ExpressionSampler
-from gxsim.monitoring.rules.schedule import EvaluationSchedule, Lifetimes
 from gxsim.monitoring.scrape.scraped import ScrapedReplica
 from gxsim.util.rng import object_key
 

@@ -30,8 +30,14 @@ from gxsim.monitoring.promql.syntax import (
     children,
     walk,
 )
-from gxsim.monitoring.rules.results import ResultRuns, RuleResults, assign_rows, expand_counts, is_same
-from gxsim.monitoring.rules.schedule import EvaluationSchedule
+from gxsim.monitoring.rules.results import (
+    EvaluationSchedule,
+    ResultRuns,
+    RuleResults,
+    assign_rows,
+    expand_counts,
+    is_same,
+)
 
 MAX_SHORT_SEGMENT = 48  # In evaluations.
 PARTS_PER_SPLIT = 8

@@ -22,16 +22,7 @@ _PLAIN_METRIC, _PLAIN_LABEL = re.compile(r"[a-zA-Z_:][a-zA-Z0-9_:]*"), re.compil
 def samples_from(series: TimeSeries, from_ms: int) -> TimeSeries:
     """Return the samples of *series* from *from_ms* on, without staleness markers."""
     skipped = np.maximum(-((series.start_ms - from_ms) // series.step_ms), 0)
-    kept = (skipped < series.count) & ~series.is_stale
-    return TimeSeries(
-        labels=series.labels,
-        start_ms=(series.start_ms + skipped * series.step_ms)[kept],
-        step_ms=series.step_ms[kept],
-        count=(series.count - skipped)[kept],
-        value=(series.value + skipped * series.increment)[kept],
-        increment=series.increment[kept],
-        is_stale=series.is_stale[kept],
-    )
+    return series.trim(skipped, (skipped < series.count) & ~series.is_stale)
 
 
 def encode_openmetrics(

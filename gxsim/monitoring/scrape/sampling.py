@@ -183,11 +183,9 @@ def merge_series(parts: Sequence[TimeSeries]) -> TimeSeries:
     """
     if len(parts) == 1:
         return parts[0]
-    columns = SeriesColumns(
-        *(np.concatenate([getattr(part, name) for part in parts]) for name in SeriesColumns._fields)
-    )
-    order = np.lexsort((columns.is_stale, columns.start_ms))
-    runs = SeriesColumns._make(column[order] for column in columns)
+    columns = {name: np.concatenate([getattr(part, name) for part in parts]) for name in SeriesColumns._fields}
+    order = np.lexsort((columns["is_stale"], columns["start_ms"]))
+    runs = TimeSeries(labels=parts[0].labels, is_histogram=False, **{name: columns[name][order] for name in columns})
     part = np.repeat(np.arange(len(parts)), [len(series.count) for series in parts])[order]
     last_ms = np.where(runs.is_stale, 0, runs.start_ms + (runs.count - 1) * runs.step_ms)
     before_ms = np.append(0, np.maximum.accumulate(last_ms)[:-1])
@@ -195,12 +193,4 @@ def merge_series(parts: Sequence[TimeSeries]) -> TimeSeries:
     has_samples = (skipped < runs.count) & ~runs.is_stale
     latest = np.maximum.accumulate(np.where(has_samples, np.arange(len(part)), 0))
     kept = has_samples | (runs.is_stale & (skipped == 0) & (part[latest] == part))
-    return TimeSeries(
-        labels=parts[0].labels,
-        start_ms=(runs.start_ms + skipped * runs.step_ms)[kept],
-        step_ms=runs.step_ms[kept],
-        count=(runs.count - skipped)[kept],
-        value=(runs.value + skipped * runs.increment)[kept],
-        increment=runs.increment[kept],
-        is_stale=runs.is_stale[kept],
-    )
+    return runs.trim(skipped, kept)

@@ -34,8 +34,7 @@ from gxsim.commands.studies.validate.conformance.base.sampled import (
     numeric_column,
 )
 from gxsim.commands.studies.validate.conformance.components.etcd_outages import simulate_quorum_loss
-from gxsim.fabric.broadcast import ACCEPTED, FORWARDED, REJECTED, PersistentStreams, classify_responses
-from gxsim.fabric.leader_terms import LeaderTerms
+from gxsim.fabric.leader_terms import ACCEPTED, FORWARDED, REJECTED, LeaderTerms, PersistentStreams, classify_responses
 from gxsim.model.spec.ledger import LedgerPatience
 from gxsim.simulation.raft.group import RaftCluster, uniform_delays
 from gxsim.simulation.raft.profiles import PROFILES
