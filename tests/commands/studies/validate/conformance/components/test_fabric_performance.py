@@ -31,7 +31,7 @@ from gxsim.commands.studies.validate.conformance.components.fabric_performance_r
     simulate_trial,
     trial_capacity,
 )
-from gxsim.fabric import ranges
+from gxsim.fabric import capacity
 from gxsim.fabric.peer_costs import ENVELOPE_BYTES, FITTED, compute_peer_work
 from gxsim.model.spec.ledger import CACHED, COUCHDB, LedgerCosts
 from tests.support.paths import ROOT
@@ -260,9 +260,9 @@ def test_the_conditions_that_count_as_measured_are_those_of_the_rows(script: Sim
         for one in script.read_measurements(TABLE)
         if not exclusion_reason(one.row) and not one.row.missing_optimizations
     ]
-    assert max(one.release for one in rows) == ranges.NEWEST
-    assert max(one.release for one in rows if one.state_database == COUCHDB) == ranges.NEWEST_WITH_COUCHDB
-    assert max(one.logical_cpus or 0 for one in rows) == ranges.MAX_CPUS
-    assert max(one.keys for one in rows) == ranges.MAX_KEYS
-    assert max(one.endorsements or 0 for one in rows) == ranges.MAX_ENDORSEMENTS
-    assert ENVELOPE_BYTES + max(one.payload_bytes or 0 for one in rows) == pytest.approx(ranges.MAX_BYTES, rel=0.02)
+    assert max(one.release for one in rows) == capacity.NEWEST
+    assert max(one.release for one in rows if one.state_database == COUCHDB) == capacity.NEWEST_WITH_COUCHDB
+    assert max(one.logical_cpus or 0 for one in rows) == capacity.MAX_CPUS
+    assert max(one.keys for one in rows) == capacity.MAX_KEYS
+    assert max(one.endorsements or 0 for one in rows) == capacity.MAX_ENDORSEMENTS
+    assert ENVELOPE_BYTES + max(one.payload_bytes or 0 for one in rows) == pytest.approx(capacity.MAX_BYTES, rel=0.02)
