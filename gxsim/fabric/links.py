@@ -13,8 +13,12 @@ from gxsim.model.spec.ledger import GATEWAY, Ledger
 from gxsim.simulation.dependencies.channels import COUCHDB_PORT, PEER_PORT, assume_default_port
 from gxsim.simulation.dependencies.graph import group_vertex, service_vertex
 from gxsim.simulation.dependencies.health import Health
-from gxsim.simulation.dependencies.pod_connections import PodConnection, allowed_windows
-from gxsim.simulation.dependencies.policy_denials import PolicyPeriod, likely_target_port
+from gxsim.simulation.dependencies.policy_denials import (
+    PodConnection,
+    PolicyPeriod,
+    allowed_windows,
+    likely_target_port,
+)
 from gxsim.simulation.raft.peer_ports import ORDERER_PORT
 from gxsim.util.kernels.uptime import ALWAYS, Windows, intersect_windows
 

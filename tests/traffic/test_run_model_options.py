@@ -17,7 +17,7 @@ from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
 from gxsim.model.spec.users import Dns
 from gxsim.report.sections.beyond_horizon import UNIT_HINT, requests_outside
-from gxsim.simulation.dependencies.entry_failover import dns_change_time_s
+from gxsim.simulation.dependencies.entry_nodes import dns_change_time_s
 from gxsim.traffic.run import run_traffic
 from gxsim.traffic.simulated import Traffic
 from gxsim.traffic.vectorized.tally import ANSWERED, CAUSES, EDGE_DOWN, SERVICE, VISITS

@@ -26,7 +26,7 @@ from gxsim.monitoring.scrape.targets import (
     resolve_target,
     tells_replicas_apart,
 )
-from gxsim.simulation.dependencies.pod_connections import DeniedConnection, clip_to_scheduled_pods
+from gxsim.simulation.dependencies.policy_denials import DeniedConnection, clip_to_scheduled_pods
 
 
 def denied_scrapes(run: MonitoredRun, setup: MonitoringSetup) -> Iterator[DeniedConnection]:

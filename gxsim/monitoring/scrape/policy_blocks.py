@@ -19,8 +19,7 @@ from gxsim.monitoring.base.run import MonitoredRun
 from gxsim.monitoring.base.signals import ALWAYS, Signal, all_of, combine, interval_signal
 from gxsim.simulation.dependencies.build import uses_cluster_dns
 from gxsim.simulation.dependencies.graph import DNS, Dependency
-from gxsim.simulation.dependencies.pod_connections import clip_denials
-from gxsim.simulation.dependencies.policy_denials import DNS_PORT, Port, TimedDenial
+from gxsim.simulation.dependencies.policy_denials import DNS_PORT, Port, TimedDenial, clip_denials
 
 
 class PolicyBlock(NamedTuple):

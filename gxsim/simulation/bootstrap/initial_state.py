@@ -60,9 +60,7 @@ from gxsim.model.k8s.denial import Denial
 from gxsim.model.k8s.job import COMPLETION_INDEX
 from gxsim.model.k8s.pod import Pod, PodTemplate
 from gxsim.model.spec.placement import Placement
-from gxsim.simulation.bootstrap.broken_components import restore_broken_components
-from gxsim.simulation.bootstrap.failing_revisions import mark_failing_revision
-from gxsim.simulation.bootstrap.job_durations import restore_run_times
+from gxsim.simulation.bootstrap.durations import restore_run_times, restore_startup_times
 from gxsim.simulation.bootstrap.local_images import LocalImageCheck
 from gxsim.simulation.bootstrap.owners import TERMINAL_PHASES, OwnerResolver, pinned_node
 from gxsim.simulation.bootstrap.snapshot import (
@@ -72,16 +70,17 @@ from gxsim.simulation.bootstrap.snapshot import (
     has_awaited_volume,
     has_no_status,
     is_plain_running,
+    mark_failing_revision,
     note_assumed_drivers,
     note_assumed_readiness,
     note_assumed_topology,
+    restore_broken_components,
     restore_job_status,
     restore_nodes,
     restore_pod,
     to_simulation_time_s,
     unstick_volume_waiters,
 )
-from gxsim.simulation.bootstrap.startup_times import restore_startup_times
 from gxsim.util.gc_tuning import collector_paused
 from gxsim.util.rng import object_key
 from gxsim.util.units import counted

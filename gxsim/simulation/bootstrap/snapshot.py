@@ -1,4 +1,4 @@
-"""Restore the node, pod, volume and Job status of a snapshot into the state.
+"""Restore the status of a snapshot's nodes, pods, volumes, Jobs, revisions and control plane into the state.
 
 Time 0 is when the snapshot was taken. Whatever it shows as broken for long stays broken, because nothing in it says
 what would repair it.
@@ -6,7 +6,7 @@ what would repair it.
 
 import math
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
 from functools import cached_property
@@ -14,7 +14,8 @@ from functools import cached_property
 import numpy as np
 
 from gxsim.kube.apiserver.pod_references import has_missing_reference
-from gxsim.kube.controllers.common.inherited_failures import CRASHES_AFTER_S, FailingTemplates
+from gxsim.kube.controllers.common.inherited_failures import CRASHES_AFTER_S, FailingTemplates, TemplateFailure
+from gxsim.kube.controllers.common.names import REVISION_LABEL, revision_name
 from gxsim.kube.controllers.volume.attach_detach import AttachedVolumes
 from gxsim.kube.controllers.workloads.job_counts import replaces_only_failed
 from gxsim.kube.controllers.workloads.replica_set import is_active
@@ -23,6 +24,7 @@ from gxsim.kube.kubelet.pod_timing import ObservedStartup, ObservedStartups
 from gxsim.kube.scheduler.volume_topology import provisioned_node_affinity, topology_keys
 from gxsim.kube.scheduler.volumes import provision
 from gxsim.kube.state import (
+    NO_OWNER,
     PENDING,
     PHASE_FAILED,
     PHASE_PENDING,
@@ -35,16 +37,21 @@ from gxsim.kube.state import (
     pod_top_owner,
 )
 from gxsim.kube.state.columns import LONG_AGO_S
-from gxsim.kube.state.control_plane import Attachments
+from gxsim.kube.state.control_plane import Attachments, BrokenComponents, BrokenPod
 from gxsim.kube.state.node_pools import PoolActivity
+from gxsim.kube.state.records import APISERVER, CONTROLLERS, ETCD, SCHEDULER
 from gxsim.kube.state.workloads import Jobs, JobStatus
 from gxsim.loader.apply.settling import is_stuck_terminating
-from gxsim.model.base.notes import ABOUT_ATTACHMENTS, ABOUT_SERVICES, ASSUMED, Note
+from gxsim.loader.control_plane.nodes import has_api_server_label
+from gxsim.model.base.notes import ABOUT_ATTACHMENTS, ABOUT_SERVICES, ASSUMED, Gap, GapReason, Note
+from gxsim.model.base.notes import UNKNOWN as NOT_KNOWN
+from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.cluster import CONFIGURING_KINDS, Claim, Volume, Workload
 from gxsim.model.k8s.image_names import full_image_name
 from gxsim.model.k8s.job import INDEX_FAILURES
 from gxsim.model.k8s.node import ZONE_OUTAGE, Node, zone_of
-from gxsim.model.k8s.pod import BACK_OFF, CONFIG_ERROR, STARTING, ClaimTemplate, Pod
+from gxsim.model.k8s.pod import BACK_OFF, CONFIG_ERROR, PULL_ERRORS, STARTING, ClaimTemplate, Pod
+from gxsim.model.k8s.status_reports import CLUSTER_OPERATOR, Trouble
 from gxsim.model.k8s.volume_drivers import STATIC_PROVISIONER, UNKNOWN_DISKS, is_attachment_assumed, is_exclusive
 from gxsim.util.units import human_duration
 
@@ -54,6 +61,9 @@ ATTACHED = "a zonal disk that attaches to one node at a time"
 LOCAL = "a local disk on the pod's node"
 # A container that ran longer resets its back-off (hasExpired in client-go util/flowcontrol/backoff.go).
 BACKOFF_RESET_S = 600.0
+PROGRAMS = (APISERVER, ETCD, CONTROLLERS, SCHEDULER)  # the names of their containers
+REPLACEMENT_AGE_S = 300.0  # a pod created this long after its StatefulSet is not the first of its ordinal
+FIRST_STATUS_S = 2.0  # the kubelet first reports a pod, as not Ready, within this time
 
 
 def restore_nodes(state: ClusterState) -> None:
@@ -458,3 +468,139 @@ def _readiness_deadline_s(state: ClusterState, row: int) -> float:
         state.records.get_or_create(ObservedStartups).by_owner.get(pod_top_owner(state, row), ObservedStartup()).shown_s
     )
     return STUCK_AFTER_S if usual_s is None else usual_s + min(STUCK_AFTER_S, usual_s + PROBES_S)
+
+
+def restore_broken_components(state: ClusterState) -> None:
+    """Record the ``BrokenComponents`` of *state*, whose pods must have their status from the snapshot."""
+    hosts = {row for row, node in enumerate(state.nodes) if has_api_server_label(node)}
+    broken, working = defaultdict[str, dict[int, BrokenPod]](dict), set[str]()
+    for row, pod, program in _list_static_programs(state):
+        node = int(state.pod_node[row])
+        if program != ETCD:
+            hosts.add(node)
+        if _is_broken(state, row, pod, program):
+            broken[program][node] = BrokenPod(row, BACK_OFF if is_crash_looping(state, pod) else pod.waiting)
+        elif pod.ready:
+            working.add(program)
+    hosts_up = {node for node in hosts if not state.node_down[node]}
+    stopped = {name for name, pods in broken.items() if name != ETCD and hosts_up <= pods.keys()}
+    for report in state.cluster.status_reports:
+        # Its operator is unavailable if no node runs it (StaticPodsAvailable in openshift/library-go
+        # pkg/operator/staticpod/controller/installer). A Ready pod is newer evidence.
+        is_unavailable = report.kind == CLUSTER_OPERATOR and report.trouble is Trouble.DOWN
+        if is_unavailable and report.name in (CONTROLLERS, SCHEDULER) and report.name not in working:
+            stopped.add(report.name)
+    if broken or stopped:
+        state.records.store(BrokenComponents(dict(broken), frozenset(stopped)))
+
+
+def _list_static_programs(state: ClusterState) -> Iterator[tuple[int, Pod, str]]:
+    """Yield the row, the pod and the program of each control-plane container in a static pod."""
+    for row in np.flatnonzero(state.pod_static & state.pod_active).tolist():
+        pod = state.cluster.pods[row]
+        yield from ((row, pod, container.name) for container in pod.template.containers if container.name in PROGRAMS)
+
+
+def _is_broken(state: ClusterState, row: int, pod: Pod, program: str) -> bool:
+    """Return True if *pod* stays unready, and not because of a sidecar such as OpenShift's cert-syncer."""
+    culprit = pod.waiting_container or (pod.restarted_container if is_crash_looping(state, pod) else "")
+    sidecars = {container.name for container in pod.template.containers} - {program}
+    return bool(state.details.pod_stuck[row]) and culprit not in sidecars
+
+
+def mark_failing_revision(state: ClusterState, row: int, pods: Mapping[int, Pod]) -> None:
+    """Mark the current template of the owner in *row* as failing if none of its *pods* (by row) can run.
+
+    Kubernetes cannot know this, but an operator does: a new pod has the same image and configuration. Otherwise a node
+    failure would seem to complete a broken rollout. A new revision also counts as failing if none of its pods has
+    become Ready, although one has had more time than earlier pods needed.
+    """
+    if all(map(is_plain_running, pods.values())) and not any(pod.waiting for pod in pods.values()):
+        return
+    owner = state.owners[row]
+    live = {index: pod for index, pod in pods.items() if state.pod_phase[index] <= PHASE_RUNNING}
+    labels = {index: pod.template.labels.get(REVISION_LABEL) for index, pod in live.items()}
+    # A ReplicaSet has only one revision, and its pods have no revision label.
+    current = {index: pod for index, pod in live.items() if not labels[index] or labels[index] == revision_name(owner)}
+    if not current:
+        return
+    reasons = {BACK_OFF if is_crash_looping(state, pod) else pod.waiting for pod in current.values()}
+    if state.cluster.applied_kinds & CONFIGURING_KINDS:
+        reasons = {"" if reason == CONFIG_ERROR else reason for reason in reasons}
+    if reasons and not reasons & {"", *STARTING}:
+        crashes = reasons == {BACK_OFF} and all(pod.phase == PHASES[PHASE_RUNNING] for pod in current.values())
+        symptom = "crash" if crashes else "cannot start"
+        reason = f"all pods of the current revision {symptom} ({sorted(reasons)[0]}); new pods are assumed to fail too"
+    elif state.details.pod_stuck[list(current)].any() and _was_never_ready(state, row, current):
+        crashes, reason = False, "no pod of the current revision has become Ready; assumed to stay that way"
+        state.details.pod_stuck[list(current)] = True
+    else:
+        _note_pull_failures(state, [row for row, pod in current.items() if pod.waiting in PULL_ERRORS])
+        return
+    ordinals = frozenset(int(state.pod_ordinal[index]) for index in current)
+    state.records.get_or_create(FailingTemplates).owners[row] = TemplateFailure(
+        revision=owner.revision,
+        crashes=crashes,
+        ordinals=ordinals if owner.kind == "StatefulSet" and len(current) < len(live) else None,
+    )
+    subject = owner.subject
+    state.notes.append(Note(category=ASSUMED, subject=subject, reason=reason))
+
+
+def _was_never_ready(state: ClusterState, row: int, pods: Mapping[int, Pod]) -> bool:
+    """Return True if nothing shows that the revision of *pods*, of the owner in *row*, has ever been Ready.
+
+    At least one pod must be on a node. A Ready pod in a sibling ReplicaSet with the same pod spec, as after ``kubectl
+    rollout restart``, counts as evidence that the revision works.
+    """
+    owner = state.owners[row]
+    bound = [pod for index, pod in pods.items() if state.pod_node[index] != PENDING]
+    if owner.kind == "Job" or not bound or any(_was_ready(pod) for pod in bound) or _has_worked(state, row, bound):
+        return False
+    spec = owner.template.manifest.get("spec")
+    siblings = [
+        index
+        for index, other in enumerate(state.owners)
+        if other.parent == owner.parent != NO_OWNER and other.template.manifest.get("spec") == spec
+    ]
+    return not np.any(state.pod_ready & np.isin(state.pod_owner, siblings))
+
+
+def _has_worked(state: ClusterState, row: int, pods: Sequence[Pod]) -> bool:
+    """Return True if the controller's status shows that *pods* replaced working pods of the same revision.
+
+    A StatefulSet has a single revision both after a completed rolling update and when it is new, so pod age decides.
+    """
+    owner = state.owners[row]
+    if owner.parent != NO_OWNER:
+        parent = state.owners[owner.parent]
+        return parent.workload.was_available and revision_name(parent) == revision_name(owner)
+    workload, created_unix_s = owner.workload, owner.workload.created_unix_s
+    if (
+        owner.kind != "StatefulSet"
+        or created_unix_s is None
+        or not workload.current_revision == workload.update_revision != ""
+    ):
+        return False
+    return all(
+        pod.created_unix_s is not None and pod.created_unix_s > created_unix_s + REPLACEMENT_AGE_S for pod in pods
+    )
+
+
+def _was_ready(pod: Pod) -> bool:
+    """Return True if *pod* is or may have been Ready. A pod that never was has a condition as old as itself."""
+    if pod.ready or pod.start_s is None or pod.ready_since_unix_s is None:
+        return True
+    return pod.ready_since_unix_s > pod.start_s + FIRST_STATUS_S
+
+
+def _note_pull_failures(state: ClusterState, pods: list[int]) -> None:
+    """Record the gap that *pods* cannot pull an image which their siblings have.
+
+    Either the registry no longer has the image, or only one node cannot reach it.
+    """
+    if pods:
+        owner, pod = state.owners[pod_top_owner(state, pods[0])], state.pod_names[pods[0]]
+        gap = Gap((ObjectRef(*owner.full_key),), GapReason.FAILED_PULL, pod)
+        reason = f"whether new pods can pull the image, which {pod} cannot"
+        state.notes.append(Note(category=NOT_KNOWN, subject=owner.subject, reason=reason, gap=gap))

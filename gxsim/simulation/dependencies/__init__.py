@@ -6,8 +6,8 @@ during a run). ``outages`` defines an outage, and ``root_cause`` traces one back
 This package decides:
 
 - Which object does telemetry name? ``NameMatcher`` in ``name_matcher``.
-- Is a file an address book? ``address_books``.
-- Who uses a datastore whose address is in a Secret? ``datastore_clients``.
+- Is a file an address book? ``find_address_books`` in ``observed``.
+- Who uses a datastore whose address is in a Secret? ``infer_datastore_clients`` in ``inferred``.
 - Which share of connections fails, and when? ``ConnectionErrors`` in ``connection_errors``.
 - Which Services must a run recount? ``service_series`` in ``endpoints``.
 - Which dead endpoints get connections? ``DeadEndpoints`` in ``dead_endpoints``.

@@ -10,8 +10,7 @@ from gxsim.kube.state.selection import service_pod_mask
 from gxsim.simulation.dependencies.connections import USERS
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE, SERVICE, Dependency, Vertex
 from gxsim.simulation.dependencies.health import Health
-from gxsim.simulation.dependencies.pod_connections import DeniedConnection
-from gxsim.simulation.dependencies.policy_denials import TimedDenial
+from gxsim.simulation.dependencies.policy_denials import DeniedConnection, TimedDenial
 from gxsim.simulation.dependencies.propagation import FAILS
 
 NAMES = {USERS: "users", CONTROL_PLANE: "kube-apiserver"}

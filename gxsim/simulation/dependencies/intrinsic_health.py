@@ -62,8 +62,7 @@ from gxsim.simulation.dependencies.propagation import (
 from gxsim.simulation.dependencies.quorum_stores import count_required, find_quorum_stores, member_count, voting_groups
 from gxsim.simulation.dependencies.voter_links import VoterLinks, count_connected_members, members_under_policies
 from gxsim.simulation.dependencies.workloads import BATCH_KINDS, POD, pod_workload_vertices
-from gxsim.simulation.raft.members import Members, member_nodes, member_pods
-from gxsim.simulation.raft.unreported_members import find_unreported_members
+from gxsim.simulation.raft.members import Members, find_unreported_members, member_nodes, member_pods
 from gxsim.simulation.raft.write_stalls import LEADERLESS
 from gxsim.util.kernels.intervals import at, combine, count, steps
 from gxsim.util.kernels.quorum import majority

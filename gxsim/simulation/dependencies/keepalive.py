@@ -19,7 +19,7 @@ from gxsim.simulation.dependencies.graph import (
 )
 from gxsim.simulation.dependencies.intrinsic_health import IntrinsicHealth, state_during
 from gxsim.simulation.dependencies.paths import calling_step, needs_lookup_per_call
-from gxsim.simulation.dependencies.pod_connections import container_lifetimes
+from gxsim.simulation.dependencies.policy_denials import container_lifetimes
 from gxsim.simulation.dependencies.propagation import (
     FAILS,
     WORKING,

@@ -1,4 +1,4 @@
-"""Workloads as graph vertices, with their pods and the Services that select them."""
+"""Workloads as graph vertices: their pods, the Services that select them, and those whose failure is no outage."""
 
 from collections import defaultdict
 from collections.abc import Mapping
@@ -9,6 +9,7 @@ from msgspec import Struct
 from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owner, pod_top_owners
 from gxsim.kube.state.selection import service_pod_mask
 from gxsim.loader.scenario.targets import workload_target
+from gxsim.model.catalogue.diagnostic_pods import is_collector, is_debug_pod
 from gxsim.model.k8s.cluster import SCALABLE_KINDS, Service
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.simulation.dependencies.graph import Graph, Vertex, service_vertex
@@ -96,3 +97,36 @@ def pod_workload_vertex(state: ClusterState, pod: int, workloads: Mapping[int, V
 
 def _bare_pod_vertex(state: ClusterState, pod: int) -> Vertex:
     return Vertex(POD, state.template_of(pod).namespace, state.pod_names[pod])
+
+
+def find_static_pods(state: ClusterState) -> set[Vertex]:
+    """Return the static pods. Each ends with its node, and the control plane has a vertex that counts them all."""
+    return {Vertex(POD, pod.template.namespace, pod.name) for pod in state.cluster.pods if pod.static}
+
+
+def find_diagnostics(state: ClusterState, workloads: WorkloadIndex) -> frozenset[Vertex]:
+    """Return the collectors and debug pods of a running cluster, and the Services that select nothing else.
+
+    A manifest never counts, so that no label hides it from a review.
+    """
+    diagnostics = set[Vertex]()
+    for workload, rows in workloads.owners.items():
+        if rows and any(map(is_collector, workloads.templates[workload])) and _is_running(state, rows):
+            diagnostics.add(workload)
+    selected = {workload for backends in workloads.backends.values() for workload in backends}
+    for pod in state.cluster.pods:
+        if (pod.owner is None or pod.owner.kind == POD) and (pod.uid or pod.created_unix_s is not None):
+            vertex = Vertex(POD, pod.template.namespace, pod.name)
+            if is_collector(pod.template) or (vertex not in selected and is_debug_pod(pod.name, pod.template)):
+                diagnostics.add(vertex)
+    services = [key for key, backends in workloads.backends.items() if backends and diagnostics.issuperset(backends)]
+    return frozenset(diagnostics.union(services))
+
+
+def _is_running(state: ClusterState, rows: tuple[int, ...]) -> bool:
+    """Return True if the owners in *rows* come from a cluster, or stand in for the controller of its pods."""
+    workloads = [state.owners[row].workload for row in rows]
+    if any(workload.live or workload.added for workload in workloads):
+        return False
+    owner_keys = {pod.owner_key for pod in state.cluster.pods if pod.uid}
+    return all(workload.uid or workload.full_key in owner_keys for workload in workloads)

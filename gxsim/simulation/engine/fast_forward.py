@@ -12,6 +12,8 @@ import math
 from collections.abc import Mapping, Sequence
 from typing import Protocol
 
+import simpy
+
 from gxsim.kube.controllers.disruption.eviction import Eviction
 from gxsim.kube.controllers.workloads.daemon_set import DaemonSet
 from gxsim.kube.controllers.workloads.deployment import Deployment
@@ -24,13 +26,25 @@ from gxsim.kube.scheduler.queue import Scheduler
 from gxsim.kube.state import ClusterState
 from gxsim.kube.state.control_plane import NodeReservations
 from gxsim.kube.state.records import TOLERANCE_S
-from gxsim.simulation.engine.clock import Clock
 from gxsim.simulation.engine.components import Components, Controller
 from gxsim.simulation.engine.routine_jobs import RoutineJobs
 
 # As a fraction of the elapsed time. Differences of floats within a factor of two are exact, so the clock hits the same
 # instants.
 MAX_SKIP_FRACTION = 0.5
+
+
+class PassiveTimeout(simpy.Timeout):
+    """A timer that starts no fault and no operator action."""
+
+
+class Clock(simpy.Environment):
+    """A SimPy environment that can look past its passive timers."""
+
+    def next_action_s(self) -> float:
+        """Return when a fault or an operator can next act, or inf."""
+        times_s = (time_s for time_s, _, _, event in self._queue if not isinstance(event, PassiveTimeout))
+        return float(min(times_s, default=math.inf))
 
 
 class Retrier(Protocol):

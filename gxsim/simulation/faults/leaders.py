@@ -14,8 +14,8 @@ from gxsim.kube.state.timeline import Timeline
 from gxsim.loader.files.fields import suggest_name
 from gxsim.model.spec.fault import Fault
 from gxsim.model.spec.model import ConsensusGroup, Model
-from gxsim.simulation.faults.common_causes import ZONE_CHAOS
 from gxsim.simulation.faults.fault_kind import FaultKind
+from gxsim.simulation.faults.targets import ZONE_CHAOS
 from gxsim.simulation.raft.members import count_members_up
 from gxsim.util.rng import Streams
 

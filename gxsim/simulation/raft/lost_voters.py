@@ -1,8 +1,8 @@
-"""Detect member pods that start without their voter's Raft log, and so cannot vote.
+"""Map member pods to stable voter names, and detect those that start without their voter's Raft log.
 
 A leader tells a follower to commit what that follower has acknowledged. One that has lost those entries panics:
 'tocommit is out of range. Was the raft log corrupted, truncated, or lost?' (commitTo in etcd-io/raft log.go, which
-etcd, K3s and Fabric's etcdraft use). It must be removed from the group and added as a new member.
+etcd, K3s and Fabric's etcdraft use). It cannot vote until it is removed from the group and added as a new member.
 """
 
 import math
@@ -10,13 +10,16 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
+import numpy as np
+from msgspec import Struct
+
 from gxsim.kube.kubelet.node_local_data import has_persistent_data, host_paths, working_dirs
-from gxsim.kube.state import PHASE_RUNNING, ClusterState, Event
+from gxsim.kube.state import NO_OWNER, PHASE_RUNNING, ClusterState, Event, pod_top_owner
 from gxsim.kube.state.control_plane import ControlPlaneStatus
 from gxsim.kube.state.lost_disks import LostDisks, find_lost_volumes
+from gxsim.kube.state.ownership import pod_top_owners
 from gxsim.kube.state.records import LogCursor
 from gxsim.model.spec.model import ConsensusGroup
-from gxsim.simulation.raft.voter_names import EndedMembers, voter_name_for_pod
 
 VOTER_LOST = "VoterLost"  # an Event reason
 DISK_ERASED = "its log was on an erased disk"
@@ -113,3 +116,41 @@ def _log_location(state: ClusterState, pod: int, *, rebooted: bool) -> LogLocati
         return LogLocation(("memory", pod, rebooted), "its log was in a memory-backed emptyDir")
     restarts = int(state.pod_restarts[pod])
     return LogLocation(("container", pod, restarts), "its log was in the container filesystem")
+
+
+class EndedMembers(Struct):
+    """State record of when each member pod finished or started terminating, by pod row."""
+
+    since_s: dict[int, float] = {}
+
+
+def voter_name_for_pod(state: ClusterState, pod: int) -> str:
+    """Return the voter name of *pod*: its own name, or that of the original pod that it replaces."""
+    root = pod_top_owner(state, pod)
+    if root == NO_OWNER or (owner := state.owners[root]).kind not in ("Deployment", "ReplicaSet", "DaemonSet"):
+        return state.pod_names[pod]
+    pods = np.flatnonzero(pod_top_owners(state)[: pod + 1] == root).tolist()
+    replicas = 0 if owner.kind == "DaemonSet" else owner.workload.replicas
+    return state.pod_names[pods[0] if replicas == 1 else _find_original_pod(state, pods, replicas)]
+
+
+def _find_original_pod(state: ClusterState, pods: list[int], replicas: int) -> int:
+    """Return the first pod in the chain of replacements that ends with the last of *pods*, all from one workload.
+
+    A new pod replaces one that has ended, preferably on its own node. A surge pod beyond *replicas* replaces the old
+    pod that ends next. Any other pod is an additional member, and is its own original.
+    """
+    is_active, since_s = state.pod_active, state.records.read(EndedMembers).since_s
+    ends_s = {pod: math.inf if is_active[pod] else since_s.get(pod, 0.0) for pod in pods}
+    originals = dict[int, int]()  # by the pod that holds the slot now
+    for pod in pods:
+        free = [holder for holder in originals if ends_s[holder] <= max(0.0, state.pod_created_s[pod])]
+        on_its_node = [holder for holder in free if state.pod_node[holder] == state.pod_node[pod]]
+        old = [
+            holder
+            for holder in originals
+            if state.pod_owner[holder] != state.pod_owner[pod] and len(originals) >= replicas
+        ]
+        predecessor = min(on_its_node or free or old, key=ends_s.__getitem__, default=pod)
+        originals[pod] = originals.pop(predecessor, pod)
+    return originals[pods[-1]]

@@ -14,12 +14,13 @@ from gxsim.kube.state.timeline import Timeline
 from gxsim.kube.state.workloads import Jobs
 from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.spec.model import Model
-from gxsim.simulation.results.job_pods import LATE_S, JobPods
 from gxsim.simulation.results.jobs import (
     COMPLETE,
     JOBS,
+    LATE_S,
     AssumedRun,
     JobOutcomeRow,
+    JobPods,
     assumed_run_s,
     counted_job_rows,
     job_rows,

@@ -7,8 +7,7 @@ from gxsim.kube.netpol.verdicts import ConnectionVerdict
 from gxsim.loader.files.file_names import portable_source
 from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.k8s.network_policy import NetworkPolicy
-from gxsim.simulation.dependencies.pod_connections import DeniedConnection
-from gxsim.simulation.dependencies.policy_denials import Port, TimedDenial
+from gxsim.simulation.dependencies.policy_denials import DeniedConnection, Port, TimedDenial
 
 KINDS = REQUEST, CONSENSUS, LEDGER, NEED, SCRAPE, NOTIFICATION = (
     *("request", "consensus", "ledger"),

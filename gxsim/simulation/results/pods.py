@@ -1,12 +1,13 @@
 """The outcome for each pod that stopped serving: rescheduled, recovered in place, stuck or no longer wanted."""
 
 import math
-from collections.abc import Container, Iterator, Mapping
+from collections.abc import Container, Iterable, Iterator, Mapping
 from typing import Annotated
 
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.kube.kubelet.image_pulls import Images
 from gxsim.kube.state import (
     NO_OWNER,
     PENDING,
@@ -17,12 +18,12 @@ from gxsim.kube.state import (
     pod_workload_kind,
 )
 from gxsim.kube.state.operators import find_recreated_pod
+from gxsim.kube.state.pod_names import find_pods_named
 from gxsim.kube.state.timeline import Changes, Timeline
 from gxsim.model.base.table import SOONEST_S, Row, Table, TableSchema
 from gxsim.model.k8s.names import namespace_in
 from gxsim.simulation.reasons import Cause, Reason
-from gxsim.simulation.results.job_pods import JobPods
-from gxsim.simulation.results.jobs import job_ends
+from gxsim.simulation.results.jobs import JobPods, job_ends
 from gxsim.simulation.results.pod_reasons import PodReasons, owner_blocker, volume_blocker
 from gxsim.simulation.results.scalings import hpa_scaled_pods, resized_pods
 from gxsim.util.kernels.intervals import at, combine, count, steps
@@ -363,3 +364,39 @@ def find_fewest_serving_s(timeline: Timeline) -> float:
     grid_s = np.unique(np.append(0.0, change.times_s))
     fewest_s = float(grid_s[at(*count(moments_s, step), grid_s).argmin()])
     return 0.0 if fewest_s == SOONEST_S else fewest_s
+
+
+def find_cached_image_recoveries(timeline: Timeline, fates: Iterable[PodFateRow]) -> dict[str, str]:
+    """Map each workload that recovered thanks to a cached image to a clause that says where.
+
+    *fates* are rows of the table ``pods``.
+    """
+    state, images = timeline.state, timeline.state.records.get_or_create(Images)
+    moved = {
+        (fate.workload, fate.successor): fate
+        for fate in fates
+        if fate.serving_s is not None and fate.successor_node not in ("", fate.node)
+    }
+    names, clauses = {name for _, name in moved}, dict[str, str]()
+    for pod in find_pods_named(state, names):
+        fate = moved.get((pod_workload_key(state, pod), state.pod_names[pod]))
+        if (
+            fate
+            and fate.serving_s is not None
+            and fate.workload not in clauses
+            and (needed := list(_unpullable_images(state, pod)))
+        ):
+            is_up = timeline.at("node_down", fate.serving_s) == 0
+            holders = [node for node, up in enumerate(is_up) if up and all(images.has(state, node, i) for i in needed)]
+            if state.node_index[fate.successor_node] in holders:
+                which = f"one of {len(holders)} nodes" if holders[1:] else "the last node"
+                clauses[fate.workload] = f"rescheduled on {fate.successor_node}, {which} with its image"
+    return clauses
+
+
+def _unpullable_images(state: ClusterState, pod: int) -> Iterator[str]:
+    """Yield the images of *pod* that cannot be pulled. That is all of them if the registry is down at the end."""
+    images, template = state.records.get_or_create(Images), state.template_of(pod)
+    is_down = images.registry_back_s == math.inf
+    containers = (*template.init_containers, *template.containers) if is_down else images.never_pulled(template)
+    return (container.image for container in containers)

@@ -15,9 +15,8 @@ from gxsim.kube.state import ClusterState
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.storage import HostGrowth
 from gxsim.simulation.storage.growth_drivers import DAY_S, DataSource, RangeMedians, driver_levels
-from gxsim.simulation.storage.plan import StoragePlan, StorageRow, build_storage_plan
+from gxsim.simulation.storage.plan import StoragePlan, StorageRow, build_storage_plan, unused_image_bytes
 from gxsim.simulation.storage.standbys import stores_with_slots
-from gxsim.simulation.storage.unused_images import unused_image_bytes
 from gxsim.simulation.storage.volume_locations import container_counts, empty_dir_counts
 
 MAX_QUOTA_DAYS = 3660.0  # how far ahead a run looks for a quota

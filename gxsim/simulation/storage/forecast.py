@@ -14,10 +14,9 @@ from gxsim.kube.state import ClusterState
 from gxsim.model.spec.model import Model
 from gxsim.simulation.storage.growth_drivers import MONTH_DAYS, DataSource, RandomDraws, driver_terms
 from gxsim.simulation.storage.growth_paths import GrowthPaths, RowGrowth, RowPaths
-from gxsim.simulation.storage.plan import PlanScope, StoragePlan, StorageRow, build_storage_plan
+from gxsim.simulation.storage.plan import PlanScope, StoragePlan, StorageRow, UnusedImages, build_storage_plan
 from gxsim.simulation.storage.replica_disks import ReplicaDisks, SmallDisk
 from gxsim.simulation.storage.standbys import stores_with_slots
-from gxsim.simulation.storage.unused_images import UnusedImages
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.rng import Streams
 

@@ -1,8 +1,10 @@
 """The drivers of storage growth: data sources and backups, with their daily levels for each random draw.
 
-In this module, a "path" is one Monte Carlo draw of all the Model's ranges.
+A source is configured or measured, and ends at the quota or retention of its datastore. In this module, a "path" is one
+Monte Carlo draw of all the Model's ranges.
 """
 
+import math
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
@@ -10,11 +12,14 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.errors import ScenarioError
+from gxsim.kube.datastores.store import DataLimits
 from gxsim.kube.state import ClusterState
+from gxsim.model.k8s.metrics import DiskUsage
 from gxsim.model.spec.model import Model, Monitoring
 from gxsim.model.spec.rates import mean_write_rate
 from gxsim.model.spec.storage import Growth, Series
-from gxsim.simulation.storage.growth_curves import (
+from gxsim.simulation.storage.databases import prometheus_block_s
+from gxsim.simulation.storage.growth_paths import (
     BackupCurve,
     ConstantCurve,
     CurveValues,
@@ -24,10 +29,13 @@ from gxsim.simulation.storage.growth_curves import (
 )
 from gxsim.simulation.storage.volume_locations import container_counts
 from gxsim.util.kernels.growth import range_quantiles, weighted_sum
+from gxsim.util.kernels.trend import Trend, fit_trend
 from gxsim.util.rng import Streams
 
 DAY_S = 86_400.0
 MONTH_DAYS = 365.25 / 12
+OVERHEAD_BYTES = 2**30  # assumed: the most that logs and snapshots add to a database at its limit
+MEASURED_DATA = "measured data"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -224,3 +232,70 @@ def count_series_targets(state: ClusterState, series: Series) -> int:
     if series.each == "pod":
         return int(state.pod_active.sum())
     return series.targets
+
+
+def with_retention(source: DataSource, retention_s: float) -> DataSource:
+    """Return *source* with the retention of its store, unless it has its own."""
+    if source.retention_days is not None or math.isinf(retention_s):
+        return source
+    return replace(source, retention_days=retention_s / DAY_S, purge_days=prometheus_block_s(retention_s) / DAY_S)
+
+
+def count_growing_days(limits: DataLimits, trend: Trend) -> float:
+    """Return for how long a measured *trend* can go on until old data expires as fast as new data arrives.
+
+    Growth that has outlasted the retention comes from rising ingestion, and has no end.
+    """
+    kept_days = (limits.retention_s + prometheus_block_s(limits.retention_s)) / DAY_S
+    return kept_days - trend.history_days if trend.history_days < kept_days else math.inf
+
+
+def find_ceiling_bytes(limits: DataLimits, trend: Trend | None, level_bytes: float) -> float:
+    """Return the level at which a measured volume stops growing, or inf. A limit far below it bounds nothing."""
+    ceiling_bytes = limits.max_bytes if level_bytes <= limits.max_bytes + OVERHEAD_BYTES else math.inf
+    if trend and trend.is_growing:
+        return min(ceiling_bytes, trend.range_after(count_growing_days(limits, trend))[1])
+    return ceiling_bytes
+
+
+def count_days_to_fill(contents: Sequence[tuple[DataSource, float]], size_bytes: float) -> float:
+    """Return how many days of mean growth fit in *size_bytes*. It is negative if the fixed part alone does not fit.
+
+    *contents* are the sources in a volume, and how many times it holds each.
+    """
+    free_bytes = size_bytes - sum(float(source.level.mean()) * times for source, times in contents)
+    per_day_bytes = sum(float(source.per_day.mean()) * times for source, times in contents)
+    return free_bytes / per_day_bytes if per_day_bytes else math.copysign(math.inf, free_bytes)
+
+
+def stop_growth(source: DataSource, days: float) -> DataSource:
+    """Return *source* with at most *days* of data. It grows at its mean rate, so that all draws end at one level."""
+    zeros = np.zeros(len(source.per_day))
+    mean = replace(source, per_day=zeros + source.per_day.mean(), trend=zeros, level=zeros + source.level.mean())
+    if source.retention_days is not None and source.retention_days + source.purge_days <= days:
+        return mean
+    return replace(mean, retention_days=days, purge_days=1.0)
+
+
+def measured_source(
+    disk: DiskUsage, draws: RandomDraws | RangeMedians, limits: DataLimits | None = None, *, grows: bool = True
+) -> DataSource | None:
+    """Return the data on *disk* with its fitted growth, or None if its history is too short for that.
+
+    The ends of the trend's range are its P10 and P90. Unless it *grows*, return only today's level.
+    """
+    zeros, level = np.zeros(draws.paths), float(disk.used.values[-1])
+    per_day, days = zeros, np.inf
+    if grows:
+        if (trend := fit_trend(*disk.used)) is None:
+            return None
+        if trend.is_growing:
+            per_day = np.interp(draws.between(MEASURED_DATA, (0.0, 1.0)), (0.1, 0.5, 0.9), trend.per_day).clip(min=0)
+            days = count_growing_days(limits, trend) if limits else np.inf
+    return DataSource(
+        name=MEASURED_DATA,
+        per_day=per_day,
+        trend=zeros,
+        level=zeros + level,
+        retention_days=days if np.isfinite(days) else None,
+    )

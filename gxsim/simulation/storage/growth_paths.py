@@ -1,19 +1,116 @@
-"""Compute on every Monte Carlo path when the rows of a storage plan reach their limits, and what they hold."""
+"""Compute on every Monte Carlo path when the rows of a storage plan reach their limits, and what they hold.
+
+Stored bytes are a sum of terms, each a random factor per path times a curve over the days. Retention and backups are
+linear, so they apply to a curve instead of to each path. Only a range of trends changes the shape of a curve. Such a
+curve is "drawn": it has one row per path instead of one for all.
+"""
 
 from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, field
 from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.simulation.storage.growth_curves import BackupCurve, Curve, CurveValues, Term, sum_factors
-from gxsim.util.kernels.growth import DayWindows, first_days_at_limit, weighted_sum
+from gxsim.util.kernels.growth import (
+    DayWindows,
+    accumulate_growth,
+    backup_sizes,
+    first_days_at_limit,
+    oldest_kept,
+    weighted_sum,
+)
 
 # Chosen to stay in the processor's cache. A path takes every day of a drawn curve, but one window of a shared one.
 DRAWN_PATHS_AT_ONCE, PATHS_AT_ONCE = 128, 1024
 BLOCK_BYTES = 64 << 20  # limit for the arrays of one batch of paths; a block of rows may keep twice this
 MAX_DRAWN_CURVES = 100  # per block of many rows; with more, only a few paths fit in one batch
 SPARE_CURVES = 8  # temporary arrays, each as large as the values of one curve
+
+
+@dataclass(frozen=True, slots=True)
+class ConstantCurve:
+    """One byte on every day."""
+
+    is_drawn = False
+
+    def evaluate(self, values: CurveValues) -> NDArray:
+        return np.ones((1, len(values.days)))
+
+
+@dataclass(frozen=True, slots=True)
+class GrowthCurve:
+    """The bytes stored on each day by a source that writes one byte per day and purges expired data.
+
+    *trends* is a float array as bytes, so that equal curves hash alike.
+    """
+
+    trends: bytes = field(repr=False)
+    is_drawn: bool
+    age_days: float
+    retention_days: float | None
+    purge_days: float
+
+    def evaluate(self, values: CurveValues) -> NDArray:
+        trends = np.frombuffer(self.trends)[values.paths if self.is_drawn else slice(1)]
+        per_day = np.ones(len(trends))
+        level = accumulate_growth(per_day, trends, values.days, self.age_days)
+        if self.retention_days is not None:
+            cut = oldest_kept(values.days, self.retention_days, self.purge_days)
+            level -= accumulate_growth(per_day, trends, cut, self.age_days)
+        return level
+
+
+@dataclass(frozen=True, slots=True)
+class BackupCurve:
+    """The last *keep* copies of *source*. It has no closed form, and needs consecutive whole days."""
+
+    source: Curve
+    every_days: float
+    keep: int
+
+    @property
+    def is_drawn(self) -> bool:
+        return self.source.is_drawn
+
+    def evaluate(self, values: CurveValues) -> NDArray:
+        return backup_sizes(values[self.source], values.days, every=self.every_days, keep=self.keep)
+
+
+Curve = ConstantCurve | GrowthCurve | BackupCurve
+
+
+class CurveValues(dict[Curve, NDArray]):
+    """The (1 or paths, days) values of curves on *days* in the draws *paths*, each computed when it is first read."""
+
+    def __init__(self, days: NDArray, paths: slice):
+        self.days, self.paths = days, paths
+
+    def __missing__(self, curve: Curve) -> NDArray:
+        self[curve] = curve.evaluate(self)
+        return self[curve]
+
+
+class Term(NamedTuple):
+    """*curve* times *weight* times each of *draws*, which have one non-negative value per path."""
+
+    curve: Curve
+    draws: tuple[NDArray, ...]
+    weight: float = 1.0
+
+    def scale(self, times: float) -> Term:
+        return self._replace(weight=self.weight * times)
+
+
+def sum_factors(terms: Iterable[Term], paths: slice) -> dict[Curve, NDArray]:
+    """Return the total (paths, 1) factor of each distinct curve of *terms* in the draws *paths*."""
+    factors: dict[Curve, NDArray] = {}
+    for curve, draws, weight in terms:
+        factor = weight * draws[0][paths, None]
+        for draw in draws[1:]:
+            factor *= draw[paths, None]
+        factors[curve] = factor + factors.get(curve, 0.0)
+    return factors
 
 
 class RowGrowth(NamedTuple):

@@ -4,6 +4,7 @@ import dataclasses
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -13,7 +14,6 @@ from gxsim.kube.kubelet.disks import NETWORK, disk_bytes
 from gxsim.kube.state import ClusterState
 from gxsim.model.spec.model import Model, Monitoring
 from gxsim.model.spec.storage import WAL_NAME, Backup, Growth, HostGrowth, SampleStore
-from gxsim.simulation.storage.bounded_growth import count_days_to_fill, stop_growth, with_retention
 from gxsim.simulation.storage.growth_drivers import (
     DAY_S,
     MONTH_DAYS,
@@ -21,13 +21,15 @@ from gxsim.simulation.storage.growth_drivers import (
     DataSource,
     RandomDraws,
     RangeMedians,
+    count_days_to_fill,
     count_series_targets,
     driver_levels,
+    measured_source,
     scrape_interval_s,
+    stop_growth,
+    with_retention,
     with_traffic_growth,
 )
-from gxsim.simulation.storage.measured_growth import measured_source
-from gxsim.simulation.storage.unused_images import UnusedImages, unused_image_bytes
 from gxsim.simulation.storage.volume_expansion import UNKNOWN_EXPANSION, VolumeExpansion
 from gxsim.simulation.storage.volume_locations import (
     VolumeLocation,
@@ -41,6 +43,45 @@ FillTarget = tuple[str, int]  # the kind and index of a fill target: a PVC ("pla
 OFF_NODE: FillTarget = ("away", 0)
 ETCD: FillTarget = ("etcd", 0)
 RANKING_PATHS = 16  # enough to tell which driver grows most
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class UnusedImages:
+    """The unused images on a disk: *bytes* at the start, which is a *share* of all its images.
+
+    The same share of later images is unused. The kubelet removes them while disk usage exceeds the fraction *limit*.
+    """
+
+    bytes: float
+    share: float
+    limit: float
+
+    def usage_after_gc(self, levels_bytes: NDArray, needed_bytes: NDArray, size_bytes: float) -> NDArray:
+        """Return the usage of a disk of *size_bytes* after image garbage collection.
+
+        *levels_bytes* is the usage without garbage collection, and *needed_bytes* the part that it cannot remove.
+        """
+        return np.asarray(np.maximum(np.minimum(levels_bytes, self.limit * size_bytes), needed_bytes))
+
+
+class ImageBytes(NamedTuple):
+    """For each node, the *unused* image bytes at the start, their growth *per_day*, and their *share* of all images."""
+
+    unused: NDArray[np.float64]
+    per_day: NDArray[np.float64]
+    share: NDArray[np.float64]
+
+
+def unused_image_bytes(state: ClusterState, entries: Sequence[HostGrowth]) -> ImageBytes:
+    """Compute each node's unused images from the middle of the ranges in *entries*. The share is for the first day."""
+    unused, per_day, held = np.zeros((3, len(state.nodes)))
+    for entry in (entry for entry in entries if entry.unused_share[1]):
+        selected = np.array([entry.node_selector.items() <= node.labels.items() for node in state.nodes], float)
+        level, growth = selected * sum(entry.level_bytes) / 2, selected * sum(entry.per_day_bytes) / 2
+        unused += level * sum(entry.unused_share) / 2
+        per_day += growth * sum(entry.unused_share) / 2
+        held += level + growth
+    return ImageBytes(unused, per_day, (unused + per_day) / np.maximum(held, 1.0))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -4,7 +4,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.model.spec.users import Dns
-from gxsim.simulation.dependencies.entry_failover import dns_answers
+from gxsim.simulation.dependencies.entry_nodes import dns_answers
 from gxsim.traffic.topology.load_balancers import balancer_targets, find_load_balancer
 from gxsim.traffic.topology.routes import TrafficPlan
 from gxsim.util.kernels.intervals import at

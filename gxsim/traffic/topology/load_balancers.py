@@ -10,7 +10,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.model.spec.users import HealthCheck
-from gxsim.simulation.dependencies.entry_failover import first_healthy, run_health_checks, sort_by_preference
+from gxsim.simulation.dependencies.entry_nodes import first_healthy, run_health_checks, sort_by_preference
 from gxsim.traffic.topology.kube_proxy import LOCAL
 from gxsim.traffic.topology.routes import RouteStop, TrafficPlan, is_external
 

@@ -146,8 +146,8 @@ def test_a_pod_that_a_taint_evicts_from_the_start_is_replaced_once_a_second(tmp_
 
 @pytest.mark.slow
 def test_evictions_without_end_are_bounded(tmp_path, monkeypatch):
-    monkeypatch.setattr("gxsim.simulation.engine.rejections.PODS_PER_CHECK", 20)
-    monkeypatch.setattr("gxsim.simulation.engine.rejections.MAX_PODS", 50)
+    monkeypatch.setattr("gxsim.simulation.simulator.PODS_PER_CHECK", 20)
+    monkeypatch.setattr("gxsim.simulation.simulator.MAX_PODS", 50)
     tainted = node("n1") | {"spec": {"taints": [{"key": "own", "effect": "NoExecute"}]}}
     with pytest.raises(ScenarioError, match=r"spec\.horizon: .* default/web; .* 50"):
         run(tmp_path, [tainted, *app("web", 1, nodeName="n1")], [], "5m")

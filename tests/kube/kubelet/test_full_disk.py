@@ -19,8 +19,7 @@ from gxsim.model.spec.storage import Growth, HostGrowth
 from gxsim.simulation.bootstrap.initial_state import initialize_state
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.engine.setup import Setup
-from gxsim.simulation.results.disks import disk_table
-from gxsim.simulation.results.full_disks import full_disk_table
+from gxsim.simulation.results.disks import disk_table, full_disk_table
 from gxsim.simulation.simulator import Simulation
 from gxsim.simulation.storage.contents import initial_disk_contents
 from gxsim.simulation.storage.disk_levels import disk_levels

@@ -5,8 +5,7 @@ import pytest
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.commands.changes.check.report.screen import check_answer
-from gxsim.simulation.dependencies.exempt_pods import find_diagnostics
-from gxsim.simulation.dependencies.workloads import index_workloads
+from gxsim.simulation.dependencies.workloads import find_diagnostics, index_workloads
 from tests.support import builders as k8s
 from tests.support.cases.recorded import ago, list_problems, save, served, write
 

@@ -9,8 +9,7 @@ from gxsim.kube.state.control_plane import ControlPlaneStatus
 from gxsim.kube.state.lost_disks import LostDisks
 from gxsim.model.k8s.cluster import Claim
 from gxsim.model.spec.model import ConsensusGroup
-from gxsim.simulation.raft.lost_voters import DISK_ERASED, LostVoters, voter_logs
-from gxsim.simulation.raft.voter_names import EndedMembers
+from gxsim.simulation.raft.lost_voters import DISK_ERASED, EndedMembers, LostVoters, voter_logs
 from tests.support.cases.small_states import add_pods, pod, start_pod, three_nodes
 
 GROUP = ConsensusGroup(name="db", namespace="default", pod_selector={"app": "db"})

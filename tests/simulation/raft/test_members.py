@@ -9,10 +9,9 @@ from gxsim.kube.state.control_plane import ControlPlaneStatus
 from gxsim.kube.state.degradation import OUTSIDE
 from gxsim.model.k8s.node import HOSTNAME
 from gxsim.model.spec.model import ConsensusGroup
-from gxsim.simulation.raft.lost_voters import voter_logs
+from gxsim.simulation.raft.lost_voters import EndedMembers, voter_logs, voter_name_for_pod
 from gxsim.simulation.raft.members import live_voter_nodes, member_history, member_nodes, member_pods, voter_names
 from gxsim.simulation.raft.subsets import MAX_ENUMERATED, member_subsets, node_subsets
-from gxsim.simulation.raft.voter_names import EndedMembers, voter_name_for_pod
 from tests.support.cases.small_states import add_pods, pod, record_steps, start_pod, three_nodes
 
 ON_PODS = ConsensusGroup(name="db", namespace="default", pod_selector={"app": "db"})

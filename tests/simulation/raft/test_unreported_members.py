@@ -7,7 +7,7 @@ from gxsim.kube.state.control_plane import ControlPlaneStatus
 from gxsim.kube.state.degradation import PARTITION, Degradation, FaultTargets
 from gxsim.simulation.dependencies.graph import group_vertex
 from gxsim.simulation.dependencies.health import Health
-from gxsim.simulation.raft.unreported_members import find_unreported_members
+from gxsim.simulation.raft.members import find_unreported_members
 from tests.support import builders as b
 from tests.support import small_runs
 from tests.support.cases import datastores as d

@@ -17,9 +17,9 @@ from gxsim.simulation.dependencies.endpoints import service_series
 from gxsim.simulation.engine.setup import Setup
 from gxsim.simulation.reasons.causes import REMEDIES, Cause, format_cause
 from gxsim.simulation.results.events import event_table
+from gxsim.simulation.results.incident.context import find_pod_events
 from gxsim.simulation.results.incident.control_plane import format_object_counts
 from gxsim.simulation.results.incident.timeline import incident_tables
-from gxsim.simulation.results.pod_events import find_pod_events
 from gxsim.simulation.results.pod_reasons import PodReasons
 from gxsim.simulation.results.pods import pod_table
 from gxsim.simulation.results.services import service_interval_table, service_table

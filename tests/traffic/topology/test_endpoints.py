@@ -13,7 +13,7 @@ from gxsim.analysis.questions.scenario.simulate import simulate
 from gxsim.analysis.questions.scenario.traffic_problems import ProblemKind, find_problems
 from gxsim.kube.decode.pods import SLEEP
 from gxsim.model.spec.users import HealthCheck
-from gxsim.simulation.dependencies.entry_failover import _verdicts
+from gxsim.simulation.dependencies.entry_nodes import _verdicts
 from gxsim.traffic.topology.dns import entry_node_changes
 from gxsim.traffic.topology.endpoints import SILENT
 from gxsim.traffic.topology.keepalive import stop_connections

@@ -26,9 +26,8 @@ from gxsim.simulation.results.uptime import uptime_table
 from gxsim.simulation.results.workloads import SKEWS, NodeLossRow, SkewRow, node_failure_table, workload_table
 lazy from gxsim.simulation.results.cron_jobs import job_tables
 lazy from gxsim.simulation.results.degradations import degradation_table
-lazy from gxsim.simulation.results.disks import disk_table
+lazy from gxsim.simulation.results.disks import disk_table, full_disk_table
 lazy from gxsim.simulation.results.events import event_table
-lazy from gxsim.simulation.results.full_disks import full_disk_table
 lazy from gxsim.simulation.results.incident.timeline import incident_tables
 lazy from gxsim.simulation.results.volumes import volume_table
 lazy from gxsim.simulation.storage.data_losses import data_recovery_table, find_data_losses

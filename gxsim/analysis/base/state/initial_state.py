@@ -17,9 +17,8 @@ from gxsim.loader.case import Case
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.placement import Placement
+from gxsim.simulation.bootstrap.durations import run_time_notes, startup_notes
 from gxsim.simulation.bootstrap.initial_state import has_same_initial_state, initialize_state
-from gxsim.simulation.bootstrap.job_durations import run_time_notes
-from gxsim.simulation.bootstrap.startup_times import startup_notes
 from gxsim.util.progress import PLACE, step
 from gxsim.util.rng import Streams
 lazy from gxsim.simulation.storage import recovery, standbys

@@ -15,7 +15,7 @@ from gxsim.monitoring.config.monitoring_programs import ALERTMANAGER_SIGNATURE, 
 from gxsim.simulation.dependencies.denied_calls import find_denied_calls
 from gxsim.simulation.dependencies.graph import FROM_CHANNELS, FROM_PATHS, GROUP, PATH, Dependency
 from gxsim.simulation.dependencies.health import Health
-from gxsim.simulation.dependencies.pod_connections import DeniedConnection, find_denied_connections
+from gxsim.simulation.dependencies.policy_denials import DeniedConnection, find_denied_connections
 from gxsim.simulation.results.denied_connections import (
     CONSENSUS,
     KINDS,

@@ -48,10 +48,10 @@ from gxsim.simulation.dependencies.root_cause import RootCauseFinder
 from gxsim.simulation.dependencies.root_cause import immediate_reason as first_reason
 from gxsim.simulation.reasons import Cause, Reason, ReasonCode
 from gxsim.simulation.reasons.broken_components import blames_stopped_component
-from gxsim.simulation.results.cached_images import find_cached_image_recoveries
 from gxsim.simulation.results.events import is_out_of_memory
 from gxsim.simulation.results.health import FailingRow
 from gxsim.simulation.results.node_pools import recorded_refusals, refusal_table, uncertain_workloads
+from gxsim.simulation.results.pods import find_cached_image_recoveries
 from gxsim.simulation.results.services import ServiceEndpointsRow, service_table
 from gxsim.simulation.results.unrecovered import UnrecoveredRow
 from gxsim.util.units import listed

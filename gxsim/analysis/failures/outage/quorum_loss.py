@@ -23,9 +23,8 @@ from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.intrinsic_health import Votes
 from gxsim.simulation.dependencies.outages import Baseline, evaluated_groups, evaluated_stores, find_outages
 from gxsim.simulation.dependencies.quorum_stores import find_backed_pvcs, find_quorum_stores
-from gxsim.simulation.raft.lost_voters import VOTER_LOST, voter_logs
+from gxsim.simulation.raft.lost_voters import VOTER_LOST, voter_logs, voter_name_for_pod
 from gxsim.simulation.raft.members import member_pods
-from gxsim.simulation.raft.voter_names import voter_name_for_pod
 from gxsim.simulation.reasons.reason import Reason
 
 

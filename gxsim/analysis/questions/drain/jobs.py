@@ -22,8 +22,7 @@ from gxsim.kube.apiserver.cron import starts_per_day
 from gxsim.kube.state import NO_OWNER
 from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.k8s.cluster import Cluster
-from gxsim.simulation.results.job_pods import JobPods
-from gxsim.simulation.results.jobs import JobOutcomeRow, assumed_run_s, job_rows
+from gxsim.simulation.results.jobs import JobOutcomeRow, JobPods, assumed_run_s, job_rows
 
 
 class DrainJobRow(Row, frozen=True):

@@ -43,8 +43,8 @@ from gxsim.simulation.dependencies.workloads import BATCH_KINDS
 from gxsim.simulation.reasons.causes import ADMISSION_CAUSES, Cause, format_cause
 from gxsim.simulation.results.consensus import LEADERS, WRITE_GAPS
 from gxsim.simulation.results.cron_jobs import CRON_JOBS, CronJobRow
+from gxsim.simulation.results.disks import FULL_DISKS
 from gxsim.simulation.results.events import EVENTS
-from gxsim.simulation.results.full_disks import FULL_DISKS
 from gxsim.simulation.results.health import FAILING, HEALTH
 from gxsim.simulation.results.jobs import COMPLETE, FAILED, JOBS, RUNNING, WAITING, JobOutcomeRow
 from gxsim.simulation.results.lags import PROJECTIONS

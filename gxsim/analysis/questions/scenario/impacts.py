@@ -30,9 +30,8 @@ from gxsim.simulation.dependencies.graph import CHANNEL, ENTRY, PATH, SERVICE, V
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import Outage, OutageKind
 from gxsim.simulation.reasons import Cause, Reason, ReasonCode
-from gxsim.simulation.results.connection_errors import connection_error_table
 from gxsim.simulation.results.jobs import JOBS
-from gxsim.simulation.results.services import SERVICES
+from gxsim.simulation.results.services import SERVICES, connection_error_table
 from gxsim.simulation.results.unrecovered import UNRECOVERED
 from gxsim.simulation.results.uptime import services_without_pods
 from gxsim.simulation.results.workloads import summarize_ready_pods

@@ -35,8 +35,7 @@ from gxsim.simulation.storage.forecast import (
     Purchase,
     VolumeMove,
 )
-from gxsim.simulation.storage.growth_drivers import MONTH_DAYS, TrafficGrowth
-from gxsim.simulation.storage.measured_growth import MEASURED_DATA
+from gxsim.simulation.storage.growth_drivers import MEASURED_DATA, MONTH_DAYS, TrafficGrowth
 from gxsim.simulation.storage.plan import StorageRow
 from gxsim.simulation.storage.retention import ShorterRetention
 from gxsim.simulation.storage.rpo_rto import DoubleDiskFailure, Exposure

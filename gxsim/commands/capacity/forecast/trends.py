@@ -48,10 +48,8 @@ from gxsim.model.k8s.cluster import POD_REPLACING_KINDS
 from gxsim.model.k8s.metrics import WHOLE_POD, ContainerUsage, MetricSeries
 from gxsim.model.spec.model import Model
 from gxsim.simulation.results.overloads import Resource, Shortage
-from gxsim.simulation.storage.bounded_growth import find_ceiling_bytes
 from gxsim.simulation.storage.forecast import FULL, Forecast
-from gxsim.simulation.storage.growth_drivers import MONTH_DAYS
-from gxsim.simulation.storage.measured_growth import MEASURED_DATA
+from gxsim.simulation.storage.growth_drivers import MEASURED_DATA, MONTH_DAYS, find_ceiling_bytes
 from gxsim.simulation.storage.replica_disks import ReplicaDisks, SmallDisk
 from gxsim.simulation.storage.volume_expansion import VolumeExpansion, find_expansion
 from gxsim.simulation.storage.volume_locations import find_volume_locations

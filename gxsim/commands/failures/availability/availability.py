@@ -68,7 +68,7 @@ from gxsim.model.base.notes import ASSUMED, NO_EFFECT, UNKNOWN, NoGap, Note
 from gxsim.model.base.table import Joined, Table
 from gxsim.model.spec.model import FOR_AVAILABILITY
 from gxsim.simulation.dependencies.build import get_graph
-from gxsim.simulation.dependencies.entry_failover import has_dns_failover
+from gxsim.simulation.dependencies.entry_nodes import has_dns_failover
 from gxsim.simulation.dependencies.graph import GROUP
 from gxsim.util.gc_tuning import collector_paused
 from gxsim.util.progress import SIMULATE, step

@@ -15,8 +15,7 @@ from gxsim.commands.failures.availability.rates import DISK, LINK, NODE, ZONE
 from gxsim.commands.failures.availability.recoveries import ObservedRecovery
 from gxsim.kube.node_pools.scale_up import can_get_new_node
 from gxsim.kube.state import PENDING
-from gxsim.simulation.faults.common_causes import split_by_common_cause
-from gxsim.simulation.faults.targets import select_nodes
+from gxsim.simulation.faults.targets import select_nodes, split_by_common_cause
 from gxsim.util.grouping import group_by
 
 # With more failover nodes in one zone, or with more zones, only zone failures are assumed to take them all down.

@@ -46,7 +46,6 @@ from gxsim.simulation.dependencies.graph import CONTROL_PLANE, GROUP, NODE, SERV
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import Outage
 from gxsim.simulation.reasons import Reason
-from gxsim.simulation.results.connection_errors import connection_error_table
 from gxsim.simulation.results.cron_jobs import CronJobRow
 from gxsim.simulation.results.denied_connections import DeniedConnectionRow
 from gxsim.simulation.results.health import FailingRow
@@ -77,7 +76,7 @@ from gxsim.simulation.results.ranges import (
 )
 from gxsim.simulation.results.recovery_order import RecoveryOrderRow
 from gxsim.simulation.results.scalings import ScalingRow
-from gxsim.simulation.results.services import SERVICES, ServiceEndpointsRow
+from gxsim.simulation.results.services import SERVICES, ServiceEndpointsRow, connection_error_table
 from gxsim.simulation.results.workloads import NodeLossRow
 from gxsim.simulation.storage.data_losses import DataLoss, data_recovery_table
 from gxsim.simulation.storage.replica_disks import UnrestoredVolume

@@ -40,7 +40,7 @@ from gxsim.model.catalogue.diagnostic_pods import SAVED_DIAGNOSTIC
 from gxsim.model.k8s.pod import SAVED_DEPENDENCIES
 from gxsim.model.k8s.snapshot_header import SavedGap, SnapshotHeader
 from gxsim.simulation.dependencies.build import get_graph
-from gxsim.simulation.dependencies.datastore_clients import infer_from_secrets
+from gxsim.simulation.dependencies.inferred import infer_from_secrets
 from gxsim.simulation.dependencies.references import Reference, SavedReferences
 from gxsim.simulation.dependencies.workloads import index_workloads, pod_workload_vertices
 from gxsim.util.credentials import mask_text

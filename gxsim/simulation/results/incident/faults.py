@@ -16,10 +16,10 @@ from gxsim.simulation.results.incident.context import (
     TRUTH,
     IncidentContext,
     IncidentEntry,
+    PodEvents,
     burst_span,
     split_into_bursts,
 )
-from gxsim.simulation.results.pod_events import PodEvents
 from gxsim.util.kernels.intervals import at
 from gxsim.util.units import counted, human_bytes, human_duration, listed
 

@@ -15,11 +15,11 @@ from gxsim.simulation.results.incident.context import (
     TRUTH,
     IncidentContext,
     IncidentEntry,
+    PodEvents,
     burst_span,
     split_into_bursts,
 )
 from gxsim.simulation.results.incident.faults import draining_nodes
-from gxsim.simulation.results.pod_events import PodEvents
 from gxsim.util.units import counted, human_duration, listed
 
 # the second stands for an eviction from a node that is being drained

@@ -1,10 +1,16 @@
-"""Incident entries for Services that lose some or all endpoints, or recover."""
+"""Incident entries for Services that lose endpoints or recover, and for objects that go down with a dependency."""
 
+from collections import defaultdict
 from collections.abc import Iterator, Sequence
 
 import numpy as np
 
+from gxsim.model.base.table import SOONEST_S
+from gxsim.simulation.dependencies import graph
 from gxsim.simulation.dependencies.endpoints import DEGRADED, NONE, WHOLE, ServiceSeries, classify_endpoints
+from gxsim.simulation.dependencies.health import Health
+from gxsim.simulation.dependencies.propagation import FAILS
+from gxsim.simulation.dependencies.root_cause import RootCauseFinder
 from gxsim.simulation.results.incident.context import (
     BURST_GAP_S,
     MAX_LISTED_NAMES,
@@ -26,6 +32,9 @@ TRANSITION_TEMPLATES: dict[tuple[int, int], tuple[str, str]] = {
 }
 BLIP_S = 1.0  # endpoints that recover within this time of each other count as simultaneous
 ServiceTransition = tuple[float, int, float]  # the time, the Service's index, and when its previous level began
+NOUNS = {graph.PATH: "request path", graph.CHANNEL: "channel", graph.SERVICE: "Service"}
+FAILING, WORKING_AGAIN = "fails by a need", "needs met"
+DependencyTransition = tuple[float, graph.Vertex, float]  # the time, the object, and the length of its outage
 
 
 def service_entries(context: IncidentContext, series: Sequence[ServiceSeries]) -> Iterator[IncidentEntry]:
@@ -76,3 +85,33 @@ def _entry(key: tuple[int, int], burst: Sequence[ServiceTransition], names: Sequ
         (),
         tuple(affected),
     )
+
+
+def dependency_entries(health: Health) -> Iterator[IncidentEntry]:
+    """Yield an entry for each burst of objects of one kind that fail with the same root cause, or that recover."""
+    finder, changes = RootCauseFinder(health), defaultdict[tuple[str, str, str], list[DependencyTransition]](list)
+    for vertex in (vertex for kind in NOUNS for vertex in health.graph.vertices_by_kind(kind)):
+        for from_s, to_s, state in health.intervals(vertex, SOONEST_S):
+            if state == FAILS and health.intrinsic(vertex).at(from_s) != FAILS:
+                root_cause = finder.chain(vertex, from_s)[-1].vertex.title
+                changes[FAILING, vertex.kind, root_cause].append((from_s, vertex, to_s - from_s))
+                if to_s < health.timeline.horizon_s:
+                    changes[WORKING_AGAIN, vertex.kind, ""].append((to_s, vertex, to_s - from_s))
+    for (event, kind, root_cause), transitions in changes.items():
+        transitions.sort()
+        for begin, past in zip(*bursts(np.array([change[0] for change in transitions]), BURST_GAP_S), strict=True):
+            yield _dependency_entry(event, kind, root_cause, transitions[begin:past])
+
+
+def _dependency_entry(event: str, kind: str, root_cause: str, changes: Sequence[DependencyTransition]) -> IncidentEntry:
+    """Build the entry for objects of one *kind* that fail through *root_cause*, or recover, as *event* says."""
+    names = list(dict.fromkeys(vertex.key for _, vertex, _ in changes))
+    shown, is_single = listed(names, MAX_LISTED_NAMES), len(names) == 1
+    subject = f"{NOUNS[kind]} {shown}" if is_single else f"{counted(len(names), NOUNS[kind])} ({shown})"
+    ending = "s" if is_single else ""
+    if event == FAILING:
+        sentence = f"{subject} fail{ending} through a dependency (root cause: {root_cause})"
+    else:
+        sentence = f"{subject} recover{ending} after {human_duration(max(change[2] for change in changes))}"
+    services = tuple(names) if kind == graph.SERVICE else ()
+    return IncidentEntry(changes[0][0], SERVICE, event, shown, sentence, changes[-1][0], len(names), services=services)

@@ -14,10 +14,9 @@ from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.reasons.causes import format_cause
 from gxsim.simulation.results.incident.context import IncidentContext, IncidentEntry
 from gxsim.simulation.results.incident.control_plane import availability_entries, event_entries, node_status_entries
-from gxsim.simulation.results.incident.dependencies import FAILING, WORKING_AGAIN, dependency_entries
 from gxsim.simulation.results.incident.faults import blocked_drain_entries, fault_entries, undetected_failure_entries
 from gxsim.simulation.results.incident.pods import pod_entries
-from gxsim.simulation.results.incident.services import service_entries
+from gxsim.simulation.results.incident.services import FAILING, WORKING_AGAIN, dependency_entries, service_entries
 from gxsim.simulation.results.quorum import QuorumSeries
 from gxsim.simulation.results.unrecovered import UnrecoveredRow
 from gxsim.util.units import counted, human_duration, listed

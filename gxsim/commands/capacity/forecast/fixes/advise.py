@@ -48,8 +48,7 @@ from gxsim.simulation.storage.forecast import (
     forecast_plan,
     has_hard_limit,
 )
-from gxsim.simulation.storage.growth_drivers import DAY_S, RandomDraws
-from gxsim.simulation.storage.measured_growth import MEASURED_DATA
+from gxsim.simulation.storage.growth_drivers import DAY_S, MEASURED_DATA, RandomDraws
 from gxsim.simulation.storage.plan import StorageRow, build_storage_plan
 from gxsim.simulation.storage.replica_disks import SmallDisk
 from gxsim.simulation.storage.retention import ShorterRetention

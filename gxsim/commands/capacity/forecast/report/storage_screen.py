@@ -20,8 +20,7 @@ from gxsim.report.text.formatting import counted, listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.simulation.storage.byte_format import format_byte_range, format_bytes_like, format_size
 from gxsim.simulation.storage.forecast import ALERT_SHARE, FULL, P10, P50, has_hard_limit
-from gxsim.simulation.storage.growth_drivers import DAY_S, MONTH_DAYS
-from gxsim.simulation.storage.measured_growth import MEASURED_DATA
+from gxsim.simulation.storage.growth_drivers import DAY_S, MEASURED_DATA, MONTH_DAYS
 from gxsim.simulation.storage.plan import StorageRow
 from gxsim.util.sentences import Sentence, capitalise, set_in_model
 

@@ -28,7 +28,7 @@ from gxsim.report.text.table_drawing import draw_table
 from gxsim.simulation.results.consensus import LEADERS, WRITE_GAPS, LeaderRow, WriteGapRow
 from gxsim.simulation.results.degradations import DEGRADATIONS, DegradationRow
 from gxsim.simulation.results.incident.context import CONTROL_PLANE, PEOPLE, SERVICE, TRUTH
-from gxsim.simulation.results.incident.dependencies import FAILING, WORKING_AGAIN
+from gxsim.simulation.results.incident.services import FAILING, WORKING_AGAIN
 from gxsim.simulation.results.incident.timeline import INCIDENT, IncidentRow
 from gxsim.simulation.results.recovery_order import RETURNS, RecoveryOrderRow
 from gxsim.util.units import human_bytes, human_cpu

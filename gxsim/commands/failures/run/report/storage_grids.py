@@ -14,8 +14,7 @@ from gxsim.report.text.formatting import duration, listed
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.report.text.table_drawing import draw_table
 from gxsim.simulation.results.degradations import empty_disk_caveat
-from gxsim.simulation.results.disks import DISKS, NodeDiskRow
-from gxsim.simulation.results.full_disks import FULL_DISKS
+from gxsim.simulation.results.disks import DISKS, FULL_DISKS, NodeDiskRow
 from gxsim.simulation.results.volumes import VOLUMES, NodeVolumeRow
 from gxsim.simulation.storage.byte_format import format_size
 from gxsim.util.grouping import group_by

@@ -9,7 +9,7 @@ from gxsim.commands.studies.audit.source_lines import entry_lines, object_lines
 from gxsim.commands.studies.audit.subject import AuditSubject
 from gxsim.loader.source_locations import SourceLocations
 from gxsim.model.spec.model import Network
-from gxsim.simulation.dependencies.entry_failover import has_dns_failover
+from gxsim.simulation.dependencies.entry_nodes import has_dns_failover
 from gxsim.simulation.dependencies.proxies import EXPOSED
 from gxsim.traffic.topology.endpoints import service_endpoints
 
