@@ -25,8 +25,7 @@ from gxsim.model.spec.plan import Plan
 from gxsim.model.spec.study import KIND as STUDY
 from gxsim.model.spec.study import Study
 from gxsim.model.spec.suite import BENCH_SUITE, FORMER_NAMES, SUITE, TOLERATED, BenchCase, BenchSuite
-from gxsim.simulation.faults.fault_kind import EXTRA_PARAMETERS
-from gxsim.simulation.faults.kinds import WORKFLOW, WORKFLOW_ACTIONS, list_fault_kinds
+from gxsim.simulation.faults.kinds import EXTRA_PARAMETERS, WORKFLOW, WORKFLOW_ACTIONS, list_fault_kinds
 from gxsim.util.units import DURATION_UNITS
 
 Schema = dict[str, Any]

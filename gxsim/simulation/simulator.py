@@ -26,8 +26,7 @@ from gxsim.simulation.engine.fast_forward import Clock, FastForward, PassiveTime
 from gxsim.simulation.engine.node_joins import join_nodes
 from gxsim.simulation.engine.setup import Setup
 from gxsim.simulation.engine.wakeups import Wakeups
-from gxsim.simulation.faults.fault_kind import FaultContext, FaultKind
-from gxsim.simulation.faults.kinds import find_fault_kind
+from gxsim.simulation.faults.kinds import FaultContext, FaultKind, find_fault_kind
 from gxsim.simulation.faults.parameters import read_parameters
 from gxsim.simulation.faults.runner import FaultRunner
 from gxsim.util.progress import SIMULATE, step

@@ -12,8 +12,8 @@ from gxsim.report.text.formatting import duration, format_availability, listed
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.simulation.dependencies.graph import CHANNEL, CONTROL_PLANE, GROUP, PATH, SERVICE
 from gxsim.simulation.results import ranges as metrics
+from gxsim.simulation.results.health import KINDS, UPTIME, UptimeRow
 from gxsim.simulation.results.ranges import RangeRow
-from gxsim.simulation.results.uptime import KINDS, UPTIME, UptimeRow
 
 FORMATS: Mapping[str, Callable[[float], str]] = {"duration": duration, "percent": "{:.1f}%".format}
 METRIC_NAMES = {

@@ -23,6 +23,7 @@ from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.k8s.cluster import Service, Workload
 from gxsim.model.k8s.pod import KNOWN_CONTROLLERS, OwnerReference, Pod, PodTemplate
 from gxsim.model.k8s.selectors import NodeSelector, NodeSelectorTerm, Requirement
+from gxsim.util.grouping import group_by
 
 Key = tuple[str, str, str]  # kind, namespace, name
 PARENT_KINDS = {"ReplicaSet": "Deployment", "Job": "CronJob"}  # child kind -> parent kind
@@ -61,11 +62,7 @@ class OwnerResolver:
                 self.pods[owner_key].append(pod)
         self.awaited_sets = {key for key in (*self.workloads, *self.pods) if key[0] == "ReplicaSet"}  # not yet added
         self.set_counts = Counter(key[1] for key in self.awaited_sets)  # by namespace, both awaited and added ones
-        self.children: dict[Key, list[Workload]] = defaultdict(list)
-        for workload in state.cluster.workloads:
-            parent = self._parent(workload)
-            if parent is not None:
-                self.children[parent].append(workload)
+        self.children = group_by(state.cluster.workloads, self._parent)
         self.unlisted = self._find_unlisted_sets()
         for key, workload in self.workloads.items():
             if self._parent(workload) is None:

@@ -266,7 +266,7 @@ class Connections:
             state,
             DenialMessage(calling, f"{verb} {called}", verdict.why_with_sources),
             Vertex(policy.kind, policy.namespace, policy.name),
-            _file_and_line(policy.source),
+            PurePath(policy.source).name,
             verdict,
             (port, protocol),
         )
@@ -309,8 +309,3 @@ def _pick_representatives(
     examples = dict(zip(keys, ends, strict=True))
     numbers = {key: number for number, key in enumerate(examples)}
     return [replace(end, pod="") for end in examples.values()], [numbers[key] for key in keys]
-
-
-def _file_and_line(source: str) -> str:
-    """Strip the directories from the *source* location of a policy."""
-    return PurePath(source).name

@@ -27,6 +27,7 @@ from gxsim.model.spec.dependencies import (
 from gxsim.simulation.dependencies.cluster_dns_names import host_vertex, parse_service_host
 from gxsim.simulation.dependencies.graph import FROM_MODEL, HOST_KINDS, INFERRED, SERVICE, Dependency, Vertex
 from gxsim.simulation.dependencies.workloads import WorkloadIndex
+from gxsim.util.grouping import group_by
 from gxsim.util.units import listed
 
 ByName = dict[str, list[Vertex]]
@@ -134,10 +135,7 @@ def _to_dependency(need: Need, source: Vertex, target: Vertex, origin: str) -> D
 
 
 def _index_by_name(vertices: Sequence[Vertex]) -> ByName:
-    named: ByName = {}
-    for vertex in dict.fromkeys(vertices):
-        named.setdefault(vertex.name, []).append(vertex)
-    return named
+    return group_by(dict.fromkeys(vertices), lambda vertex: vertex.name)
 
 
 def _resolve_target(need: Need, near: str | None, targets: ByName, workloads: ByName, location: str) -> Vertex:

@@ -20,7 +20,7 @@ from gxsim.kube.state.selection import (
     service_member_periods,
 )
 from gxsim.kube.state.service_table import get_service_table
-from gxsim.kube.state.timeline import Changes, Timeline
+from gxsim.kube.state.timeline import Timeline
 from gxsim.kube.state.workloads import Resize
 from gxsim.model.k8s.cluster import Service
 from gxsim.util.kernels.intervals import at, combine, count, durations, steps
@@ -162,7 +162,8 @@ def count_services(timeline: Timeline, counted: Sequence[Service]) -> list[Servi
         pods = np.isin(
             np.arange(len(state.pod_names)), [pod for members_ever in selectorless.values() for pod in members_ever]
         )
-        ready, started_up = _ready_points(timeline.selectorless_endpoints(pods)), _started_up_points(timeline, pods)
+        manual, started_up = timeline.selectorless_endpoints(pods), _started_up_points(timeline, pods)
+        ready = manual.times_s, manual.rows, manual.values == ENDPOINT_READY
         for service in _build_series(timeline, {name: members[name] for name in selectorless}, ready, started_up):
             series.append(_add_external_endpoints(service, len(services[service.name].outside_endpoints)))
     order = {name: position for position, name in enumerate(services)}
@@ -170,11 +171,6 @@ def count_services(timeline: Timeline, counted: Sequence[Service]) -> list[Servi
     added = {name for name in changed & services.keys() if service_versions(state, services[name])[0][1] is None}
     series = [replace(service, added=True) if service.name in added else service for service in series]
     return sorted(series, key=lambda service: order[service.name])
-
-
-def _as_single_period(members: Mapping[str, list[int]]) -> dict[str, MemberPeriods]:
-    """Give each set of pods a single membership period that starts at time 0."""
-    return {name: [(0.0, pods)] for name, pods in members.items()}
 
 
 def _add_external_endpoints(service: ServiceSeries, count: int) -> ServiceSeries:
@@ -195,8 +191,9 @@ def ready_series(timeline: Timeline, members: Mapping[str, list[int]]) -> list[S
     changes = [timeline.changes(quantity) for quantity in ("pod_ready", "pod_terminating")]
     is_member = np.zeros(len(timeline.state.pod_names), bool)
     is_member[[pod for pods in members.values() for pod in pods]] = True
-    times, rows, values = combine([_keep_pods((c.times_s, c.rows, c.values), is_member) for c in changes], [0, 0])
-    return _build_series(timeline, _as_single_period(members), (times, rows, (values[:, 0] > 0) & (values[:, 1] == 0)))
+    times, rows, values = combine([column.for_rows(is_member) for column in changes], [0, 0])
+    periods = {name: [(0.0, pods)] for name, pods in members.items()}
+    return _build_series(timeline, periods, (times, rows, (values[:, 0] > 0) & (values[:, 1] == 0)))
 
 
 def running_series(timeline: Timeline, services: Sequence[Service]) -> list[ServiceSeries]:
@@ -205,11 +202,6 @@ def running_series(timeline: Timeline, services: Sequence[Service]) -> list[Serv
     times, rows, values = combine([(c.times_s, c.rows, c.values) for c in changes], [0, 0])
     members = service_member_periods(timeline.state, services)
     return _build_series(timeline, members, (times, rows, (values[:, 0] > 0) & (values[:, 1] > 0)))
-
-
-def _ready_points(endpoints: Changes) -> Points:
-    """Convert the changes of pods' endpoint states into (times, pod rows, whether the endpoint is ready)."""
-    return endpoints.times_s, endpoints.rows, endpoints.values == ENDPOINT_READY
 
 
 def _started_up_points(timeline: Timeline, pods: NDArray[np.bool_]) -> Points:

@@ -16,6 +16,7 @@ from gxsim.kube.netpol.verdicts import ConnectionVerdict
 from gxsim.model.base.notes import Note
 from gxsim.model.spec.dependencies import ALIVE, ANSWER, DEGRADES, READY, START
 from gxsim.util.graph_search import reachable
+from gxsim.util.grouping import group_by
 
 # Vertex kinds other than workload kinds. A Proxy is an entry of a Model's ``edges``. A Link is a network fault.
 SERVICE, VOLUME, NODE, DISK, ZONE, LINK = "Service", "Volume", "Node", "Disk", "Zone", "Link"
@@ -403,10 +404,7 @@ class Graph:
 
     @cached_property
     def _vertices_by_kind(self) -> dict[str, list[Vertex]]:
-        by_kind = defaultdict[str, list[Vertex]](list)
-        for vertex in self.vertices:
-            by_kind[vertex.kind].append(vertex)
-        return by_kind
+        return group_by(self.vertices, lambda vertex: vertex.kind)
 
     @cached_property
     def services_by_key(self) -> dict[str, Vertex]:

@@ -52,7 +52,7 @@ _ASSIGNMENT = re.compile(  # host: db, "host": "db", Host=db; --host db, hosts: 
 _VALUE = re.compile(r"\[[^\]\n]{0,1000}\]|\"[^\"\n]{0,1000}\"|[^\s;]{1,1000}")
 _COMMENT = re.compile(r"(?:^|(?<=\s))(?:#|//\s).*", re.MULTILINE)
 _SEPARATORS = re.compile(r"[\s,;\"'\[\]{}]+")
-_AUTHORITY = re.compile(r"[^/?#]*")
+_AUTHORITY_END = re.compile(r"[/?#]")  # ends the user@host:port of a URL
 _WORD = re.compile(r"[A-Z]+(?![a-z])|[A-Z]?[a-z]+")
 
 # Name suffixes of settings that hold a host, and of those that hold either a host or a product name.
@@ -206,15 +206,9 @@ def _hosts_in_urls(text: str, setting: str, *, certain: bool) -> Iterator[HostMe
         if scheme in _HOSTLESS_SCHEMES:
             continue
         rest = rest.lstrip("/") if scheme in _RESOLVERS else rest
-        authority = _authority(rest)
+        authority = _AUTHORITY_END.split(rest)[0]
         is_clear = "@" not in rest[len(authority) :]
-        for part in (authority,) if is_clear else (authority, _authority(rest.rpartition("@")[2])):
+        for part in (authority,) if is_clear else (authority, _AUTHORITY_END.split(rest.rpartition("@")[2])[0]):
             for entry in part.rpartition("@")[2].partition(";")[0].rstrip(")]}\\").split(","):
                 if address := _ADDRESS.fullmatch(entry):
                     yield HostMention(address[1].lower(), int(address[2] or 0), setting, certain and is_clear)
-
-
-def _authority(rest: str) -> str:
-    """Return the ``user@host:port`` part of *rest*, the text that follows ``://`` in a URL."""
-    match = _AUTHORITY.match(rest)
-    return match[0] if match else ""

@@ -1,6 +1,5 @@
 """The health of each object regardless of its dependencies: its endpoints, Ready pods, quorum or node status."""
 
-from collections import defaultdict
 from collections.abc import Hashable, Iterable, Sequence
 from functools import cached_property
 from typing import NamedTuple
@@ -57,6 +56,7 @@ from gxsim.simulation.dependencies.propagation import (
     WORKS,
     StateSeries,
     align_series,
+    state_during,
     worst,
 )
 from gxsim.simulation.dependencies.quorum_stores import count_required, find_quorum_stores, member_count, voting_groups
@@ -64,6 +64,7 @@ from gxsim.simulation.dependencies.voter_links import VoterLinks, count_connecte
 from gxsim.simulation.dependencies.workloads import BATCH_KINDS, POD, pod_workload_vertices
 from gxsim.simulation.raft.members import Members, find_unreported_members, member_nodes, member_pods
 from gxsim.simulation.raft.write_stalls import LEADERLESS
+from gxsim.util.grouping import group_by
 from gxsim.util.kernels.intervals import at, combine, count, steps
 from gxsim.util.kernels.quorum import majority
 
@@ -166,10 +167,8 @@ class IntrinsicHealth:
     @cached_property
     def _pods_without_workload(self) -> dict[Vertex, list[int]]:
         """The rows of the pods that are a vertex of their own, such as bare pods."""
-        pods = defaultdict[Vertex, list[int]](list)
-        for pod in np.flatnonzero(~np.isin(pod_top_owners(self.state), list(self.graph.workloads_by_owner))).tolist():
-            pods[self.pod_workloads[pod]].append(pod)
-        return pods
+        pods = np.flatnonzero(~np.isin(pod_top_owners(self.state), list(self.graph.workloads_by_owner)))
+        return group_by(pods.tolist(), lambda pod: self.pod_workloads[pod])
 
     def pods(self, vertex: Vertex) -> list[int]:
         """Return the rows of all pods that a workload, Service or consensus group has had during the run."""
@@ -241,9 +240,7 @@ class IntrinsicHealth:
         times_s, _, step = self.serving_changes_for(pods)
         if len(step) and not times_s.any() and not self._has_full_disk:
             return WORKING
-        return worst(
-            _state_from_counts(*count(np.append(0.0, times_s), np.append(0, step)), 1), self._write_state(pods)
-        )
+        return worst(self._pods_state(pods), self._write_state(pods))
 
     def uninjected_pods(self, sidecar: Vertex) -> list[int]:
         """Return the pods that lack *sidecar* because all its injectors were down when they were created."""
@@ -534,10 +531,7 @@ class IntrinsicHealth:
     @cached_property
     def lost_volumes(self) -> dict[str, list[LostVolume]]:
         """The volumes that were destroyed during the run, by PVC key."""
-        lost: dict[str, list[LostVolume]] = {}
-        for volume in self.state.records.get_or_create(LostDisks).volumes.values():
-            lost.setdefault(volume.claim, []).append(volume)
-        return lost
+        return group_by(self.state.records.get_or_create(LostDisks).volumes.values(), lambda volume: volume.claim)
 
 
 STATE_BY_KIND = {
@@ -566,12 +560,6 @@ def degradation_vertex(degradation: Degradation) -> Vertex | None:
     if degradation.action == DISK_SLOW:
         return Vertex(SLOW_DISK, "", degradation.fault)
     return None
-
-
-def state_during(begin_s: float, end_s: float, state: int) -> StateSeries:
-    """Return a series that has *state* from *begin_s* to *end_s* (which may be infinite), and works otherwise."""
-    times_s = np.array([begin_s, end_s])
-    return StateSeries.from_changes(times_s[np.isfinite(times_s)], np.array([state, WORKS])[np.isfinite(times_s)])
 
 
 def _state_from_counts(times_s: NDArray, counts: NDArray, needed: int) -> StateSeries:

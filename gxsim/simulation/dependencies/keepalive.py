@@ -17,7 +17,7 @@ from gxsim.simulation.dependencies.graph import (
     Vertex,
     service_vertex,
 )
-from gxsim.simulation.dependencies.intrinsic_health import IntrinsicHealth, state_during
+from gxsim.simulation.dependencies.intrinsic_health import IntrinsicHealth
 from gxsim.simulation.dependencies.paths import calling_step, needs_lookup_per_call
 from gxsim.simulation.dependencies.policy_denials import container_lifetimes
 from gxsim.simulation.dependencies.propagation import (
@@ -27,6 +27,7 @@ from gxsim.simulation.dependencies.propagation import (
     PropagatedStates,
     StateSeries,
     align_series,
+    state_during,
     worst,
 )
 from gxsim.util.kernels.intervals import runs

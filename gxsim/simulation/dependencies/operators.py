@@ -25,7 +25,15 @@ from gxsim.simulation.dependencies.graph import (
     Vertex,
     service_vertex,
 )
-from gxsim.simulation.dependencies.propagation import FAILS, WORKING, WORKS, StateSeries, align_series, worst
+from gxsim.simulation.dependencies.propagation import (
+    FAILS,
+    WORKING,
+    WORKS,
+    StateSeries,
+    align_series,
+    state_during,
+    worst,
+)
 from gxsim.simulation.dependencies.workloads import BATCH_KINDS, WorkloadIndex, pod_workload_vertex, workloads_by_owner
 
 PROVIDER_KINDS = {SERVER: VOLUME_SERVER, REPLICAS: VOLUME_REPLICAS, STRIPES: STORAGE_POOL}  # by layout
@@ -116,7 +124,7 @@ def server_recovery_state(timeline: Timeline, server: Vertex) -> StateSeries:
         if volumes and volumes.layout == SERVER and volumes.recovery_s:
             [series] = ready_series(timeline, {group.name: list(group_pods(timeline.state, group))})
             back_s = series.times_s[1:][(series.answering[1:] > 0) & (series.answering[:-1] == 0)]
-            return worst(*(_fails_during(time_s, time_s + volumes.recovery_s) for time_s in back_s.tolist()))
+            return worst(*(state_during(time_s, time_s + volumes.recovery_s, FAILS) for time_s in back_s.tolist()))
     return WORKING
 
 
@@ -152,17 +160,10 @@ def lock_state(timeline: Timeline, vertex: Vertex, members: Callable[[Sequence[i
                 times_s, states = align_series([api, members(group_pods(timeline.state, group))])
                 api = StateSeries.from_changes(times_s, np.where(states.all(axis=0), FAILS, WORKS))
             spans = zip(api.times_s.tolist(), [*api.times_s[1:].tolist(), np.inf], api.states.tolist(), strict=True)
-            return worst(*(_fails_during(from_s + lock.retry_s, to_s) for from_s, to_s, state in spans if state))
+            lapses = ((from_s + lock.retry_s, to_s) for from_s, to_s, state in spans if state)
+            return worst(*(state_during(from_s, to_s, FAILS) for from_s, to_s in lapses if from_s < to_s))
     return WORKING
 
 
 def _groups_named(state: ClusterState, vertex: Vertex) -> Iterator[ManagedGroup]:
     return (group for group in managed_groups(state) if (group.namespace, group.name) == vertex[1:])
-
-
-def _fails_during(from_s: float, to_s: float) -> StateSeries:
-    times_s = np.array([from_s, to_s])
-    is_finite = np.isfinite(times_s)
-    return (
-        StateSeries.from_changes(times_s[is_finite], np.array([FAILS, WORKS])[is_finite]) if from_s < to_s else WORKING
-    )

@@ -20,7 +20,7 @@ from gxsim.model.spec.model import Model
 from gxsim.simulation.dependencies.connections import USERS, Connections, find_pod_callers
 from gxsim.simulation.dependencies.denied_dependencies import DependencyPolicyChecker
 from gxsim.simulation.dependencies.graph import DNS, GROUP, NODE, PATH, SERVICE, DeniedDependency, Dependency, Vertex
-from gxsim.simulation.dependencies.intrinsic_health import IntrinsicHealth, state_during
+from gxsim.simulation.dependencies.intrinsic_health import IntrinsicHealth
 from gxsim.simulation.dependencies.policy_denials import PolicyDenials, PolicyPeriod
 from gxsim.simulation.dependencies.propagation import (
     DEGRADED,
@@ -32,6 +32,7 @@ from gxsim.simulation.dependencies.propagation import (
     PropagatedStates,
     StateSeries,
     align_series,
+    state_during,
     worst,
 )
 from gxsim.simulation.dependencies.reachability import (

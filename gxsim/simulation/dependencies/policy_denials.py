@@ -3,7 +3,7 @@
 import math
 from bisect import bisect_right
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import pairwise, product
 from typing import NamedTuple
@@ -136,7 +136,15 @@ class PolicyDenials:
         self, source: NetworkPeer, target: NetworkPeer, port: int | None, protocol: str = "TCP"
     ) -> list[TimedDenial]:
         """Return the periods in which a connection from *source* to *port* of *target* is or may be denied."""
-        return self._find_denials(lambda policies: policies.verdict(source, target, port, protocol))
+        denials = list[TimedDenial]()
+        for from_s, to_s, policies, _ in self.periods:
+            verdict = policies.verdict(source, target, port, protocol) if policies else None
+            if verdict is None or (verdict.allowed and verdict.is_certain):
+                continue
+            if denials and (denials[-1].to_s, denials[-1].verdict) == (from_s, verdict):
+                from_s = denials.pop().from_s
+            denials.append(TimedDenial(from_s, to_s, verdict))
+        return denials
 
     def matrix(
         self, callers: Sequence[int], targets: Sequence[int], port: int | None, protocol: str, time_s: float
@@ -146,17 +154,6 @@ class PolicyDenials:
             return np.ones((len(callers), len(targets)), bool)
         sources, ends = ([self.get_end(int(pod)) for pod in pods] for pods in (callers, targets))
         return policies.matrix(sources, ends, port, protocol)
-
-    def _find_denials(self, evaluate: Callable[[NetworkPolicies], ConnectionVerdict]) -> list[TimedDenial]:
-        """Return the periods in which *evaluate* does not certainly allow a connection, merging equal neighbours."""
-        denials = list[TimedDenial]()
-        for from_s, to_s, policies, _ in self.periods:
-            if not policies or ((verdict := evaluate(policies)).allowed and verdict.is_certain):
-                continue
-            if denials and (denials[-1].to_s, denials[-1].verdict) == (from_s, verdict):
-                from_s = denials.pop().from_s
-            denials.append(TimedDenial(from_s, to_s, verdict))
-        return denials
 
 
 def _periods(timeline: Timeline) -> Iterator[PolicyPeriod]:

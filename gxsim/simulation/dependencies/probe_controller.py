@@ -56,6 +56,7 @@ from gxsim.simulation.dependencies.voter_links import MemberDnsDenials, find_iso
 from gxsim.simulation.dependencies.workloads import BATCH_KINDS, pod_workload_vertex
 from gxsim.simulation.raft.members import count_members_up, live_voter_nodes, member_pods
 from gxsim.simulation.raft.write_stalls import is_too_slow
+from gxsim.util.grouping import group_by
 from gxsim.util.kernels.quorum import majority
 
 Pods = NDArray[np.intp]
@@ -93,9 +94,8 @@ class ProbeController:
 
     def _watch(self, state: ClusterState, graph: Graph) -> None:
         """Index the dependencies that affect pods, and everything that decides whether their targets fail."""
-        self.graph, self._pod_dependencies = graph, defaultdict[Vertex, list[Dependency]](list)
-        for dependency in graph.dependencies_affecting_pods:
-            self._pod_dependencies[dependency.source].append(dependency)
+        self.graph = graph
+        self._pod_dependencies = group_by(graph.dependencies_affecting_pods, lambda dependency: dependency.source)
         self._lagging = [d for edges in self._pod_dependencies.values() for d in edges if d.older_than_s is not None]
         self._seen = (-1, -1, b"", -1)
         self._webhooks = graph.webhook_dependencies

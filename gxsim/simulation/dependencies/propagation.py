@@ -95,6 +95,12 @@ def worst(*series: StateSeries) -> StateSeries:
     return StateSeries.from_changes(times_s, states.max(axis=0))
 
 
+def state_during(begin_s: float, end_s: float, state: int) -> StateSeries:
+    """Return a series that has *state* from *begin_s* to *end_s* (which may be infinite), and works otherwise."""
+    times_s = np.array([begin_s, end_s])
+    return StateSeries.from_changes(times_s[np.isfinite(times_s)], np.array([state, WORKS])[np.isfinite(times_s)])
+
+
 def _content_key(series: Iterable[StateSeries]) -> Hashable:
     return tuple([(steps.times_s.tobytes(), steps.states.tobytes()) for steps in series])
 

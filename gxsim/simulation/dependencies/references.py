@@ -135,8 +135,8 @@ class ReferenceFinder:
         """Yield the references in the settings and probes of all containers of *template*."""
         spec = template.manifest.get("spec") or {}
         called = set[tuple[str, str]]()  # by long-running containers
-        for group in ("containers", "initContainers"):
-            for container, read in zip(objects_in(spec.get(group)), _containers(template, group), strict=False):
+        for group, containers in (("containers", template.containers), ("initContainers", template.init_containers)):
+            for container, read in zip(objects_in(spec.get(group)), containers, strict=False):
                 settings = self._reader.read(container, spec, template.namespace)
                 if group == "initContainers" and container.get("restartPolicy") != "Always":
                     yield from self._scan_init_container(settings, template, read.name, called)
@@ -379,11 +379,6 @@ def _group_numbered_hosts(references: list[Reference]) -> list[Reference]:
         return references
     stems = {(reference.namespace, reference.kind, re.sub(r"\d+", "", reference.name)) for reference in references}
     return [replace(reference, group=reference.setting) for reference in references] if len(stems) == 1 else references
-
-
-def _containers(template: PodTemplate, group: str) -> Sequence[Any]:
-    """Return the containers of *template* if *group* is ``containers``, and otherwise its init containers."""
-    return template.containers if group == "containers" else template.init_containers
 
 
 def _find_wait_commands(command: str) -> Iterator[str]:

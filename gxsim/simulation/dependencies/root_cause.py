@@ -57,6 +57,7 @@ from gxsim.simulation.raft.control_plane_roles import control_plane_roles
 from gxsim.simulation.raft.lost_voters import VOTER_LOST
 from gxsim.simulation.reasons import Reason, ReasonCode
 from gxsim.simulation.reasons.broken_components import explain_stopped_component
+from gxsim.util.grouping import group_by
 from gxsim.util.kernels.intervals import at
 from gxsim.util.units import human_duration
 
@@ -562,7 +563,8 @@ class RootCauseFinder:
 
         *event* is the latest Event since the pod started that can explain a stop, if there is one.
         """
-        workload, serves = self.intrinsic.pod_workloads[pod], self._pod_value_at("pod_serving", pod, stopped_s) > 0
+        workload = self.intrinsic.pod_workloads[pod]
+        serves = at(*self.timeline.changes("pod_serving").for_row(pod), stopped_s) > 0
         without_dns = cut_off = None
         for dependency in self.health.graph.direct_dependencies(workload):
             target = dependency.target.title
@@ -618,10 +620,6 @@ class RootCauseFinder:
         volumes = (Vertex(VOLUME, template.namespace, claim) for claim in template.claims)
         return next((volume for volume in volumes if self.intrinsic.full_pvc_state(volume).at(time_s)), None)
 
-    def _pod_value_at(self, quantity: str, pod: int, time_s: float) -> float:
-        """Return the value of the Timeline column *quantity* for *pod* at *time_s*."""
-        return float(at(*self.timeline.changes(quantity).for_row(pod), time_s))
-
     def _started_s(self, pod: int, before_s: float) -> float:
         """Return the last time before *before_s* at which the containers of *pod* started; 0 if none."""
         times_s, running = self.timeline.changes("pod_running").for_row(pod)
@@ -630,11 +628,8 @@ class RootCauseFinder:
     @cached_property
     def _events(self) -> dict[str, list[Event]]:
         """The Events that explain why a pod stops, by pod key."""
-        events = defaultdict[str, list[Event]](list)
-        for event in self.timeline.events:
-            if event.reason in (*STOP_REASONS, DEPENDENCY_LOST) or event.probe:
-                events[event.name].append(event)
-        return events
+        stops = (e for e in self.timeline.events if e.reason in (*STOP_REASONS, DEPENDENCY_LOST) or e.probe)
+        return group_by(stops, lambda event: event.name)
 
     @cached_property
     def _faults(self) -> dict[str, list[FaultEvent]]:

@@ -144,7 +144,7 @@ class SinglePoints:
         covered = defaultdict[Vertex, set[Vertex]](set)  # the impact of the smaller points in each node or zone
         for point in self._pod_points():
             yield point
-            for domain in (domain for pod in point.pods for domain in self._domains(pod)):
+            for domain in (domain for pod in point.pods for domain in self._domains[pod]):
                 covered[domain].update(point.hit, point.fails)
         for volume, affected in self._affected_by_domain(VOLUME).items():
             if len({pod for pods in affected.values() for pod in pods}) > 1:  # otherwise the pod's own point covers it
@@ -203,7 +203,7 @@ class SinglePoints:
                 selects = [group.selects_pod(template.namespace, template.labels) for template in state.templates]
                 selected_pods = np.flatnonzero(self._is_up & np.array(selects, bool)[state.pod_template]).tolist()
                 up = live_voter_pods(state, group) if state.nodes else selected_pods
-                members[vertex] = self._quorum_required(up, vertex, group.outside)
+                members[vertex] = Redundancy(up, len(up) + group.outside - self.quorums[vertex])
         for store in (store for store in find_quorum_stores(state) if is_replicated(state, store)):
             vertex = group_vertex(store.name)
             if vertex in self.graph.vertices and vertex not in members:
@@ -211,13 +211,6 @@ class SinglePoints:
                 pods = np.flatnonzero(self._is_up & np.isin(pod_top_owners(state), store.voters)).tolist()
                 members[vertex] = Redundancy(pods, len(pods) - self.quorums[vertex])
         return members
-
-    def _quorum_required(self, pods: Sequence[int], group: Vertex, outside: int) -> Redundancy:
-        """Return the redundancy of a consensus *group* that works while a quorum of its voters is up.
-
-        *pods* are the rows of the voters that are up. *outside* more voters run outside the cluster and count as up.
-        """
-        return Redundancy(pods, len(pods) + outside - self.quorums[group])
 
     def _named_pod_redundancy(self) -> dict[Dependent, Redundancy]:
         """Return the redundancy of each dependency that names specific pods of a Service."""
@@ -253,9 +246,9 @@ class SinglePoints:
         """
         affected = defaultdict[Vertex, dict[Dependent, Sequence[int]]](dict)
         for subject, (pods, spare) in self.members.items():
-            counts = Counter(domain for pod in pods for domain in self._domains(pod) if domain.kind == kind)
+            counts = Counter(domain for pod in pods for domain in self._domains[pod] if domain.kind == kind)
             for domain in (domain for domain, count in counts.items() if count > spare >= 0):
-                affected[domain][subject] = [pod for pod in pods if domain in self._domains(pod)]
+                affected[domain][subject] = [pod for pod in pods if domain in self._domains[pod]]
         for node in (node for node in self.graph.vertices_by_kind(NODE) if self.graph.direct_dependents(node)):
             affected |= {
                 container: affected[container]
@@ -263,7 +256,7 @@ class SinglePoints:
                 if container.kind == kind
             }
         for pod, _ in self._unreplicated:
-            affected |= {domain: affected[domain] for domain in self._domains(pod) if domain.kind == kind}
+            affected |= {domain: affected[domain] for domain in self._domains[pod] if domain.kind == kind}
         return affected
 
     @cached_property
@@ -296,7 +289,7 @@ class SinglePoints:
         )
         states = propagate_failure(self.graph, failed, cut=cut, down=self._already_down) if is_needed else {}
         for pod, service in self._unreplicated:  # as in Health.missing_data, this does not propagate to callers
-            if service not in hit and lost in (self._pod_vertex(pod), *self._domains(pod)):
+            if service not in hit and lost in (self._pod_vertex(pod), *self._domains[pod]):
                 hit = hit | {service: [pod]}
                 vertices.append(service)
                 failed.add(service)
@@ -338,12 +331,9 @@ class SinglePoints:
             return [node for node, zones in self._zones.items() if domain in zones]
         return [domain] if domain.kind == NODE else []
 
-    def _domains(self, pod: int) -> tuple[Vertex, ...]:
-        """Return the volumes, node and zone of *pod*, as far as the input shows them."""
-        return self._domains_by_pod[pod]
-
     @cached_property
-    def _domains_by_pod(self) -> list[tuple[Vertex, ...]]:
+    def _domains(self) -> list[tuple[Vertex, ...]]:
+        """The volumes, node and zone of each pod row, as far as the input shows them."""
         state, nodes = self.state, [Vertex(NODE, "", node.name) for node in self.state.nodes]
         node_domains = {row: (node, *self._zones.get(node, ())) for row, node in enumerate(nodes)} | {PENDING: ()}
         volumes = [

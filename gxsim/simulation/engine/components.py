@@ -75,6 +75,8 @@ from gxsim.simulation.engine.setup import Setup
 from gxsim.simulation.raft.lost_voters import LostVoters
 from gxsim.simulation.raft.write_stalls import has_slow_disks, slow_commit_s
 from gxsim.util.rng import Streams
+lazy from gxsim.kube.controllers.operators.controller import Operators
+lazy from gxsim.kube.node_pools.removal import NodeRemover  # only replays and savings remove nodes
 
 NO_NODE = -1  # the leader runs on none of the cluster's nodes
 DISK = "ephemeral-storage"
@@ -199,13 +201,13 @@ class Components:
             looks=take(MemoryChecks, lambda: MemoryChecks(np.full(len(state.nodes), np.inf))),
         )
         self.watches_memory = kubelet.memory_available_bytes > 0
-        self.operators = [self._create_operators()] if has_operators(state) else []
+        self.operators = [Operators(state, self.admission, self.attachments)] if has_operators(state) else []
         self.began_unix_s, self.pdbs = setup.began_unix_s, take(PDBStatuses)
         self.evictions = Eviction(control_plane, self.informer, self.pdbs, take(Drains), phases.drain_order)
         self.node_pools = NodePoolController(
             state, setup.profile, status=self.status, evictions=self.evictions, kubelets=self.kubelets
         )
-        self.node_removers = self._create_node_removers(setup)
+        self.node_removers = [NodeRemover(state, setup.profile, self.evictions, setup.removal)] if setup.removal else []
         has_load = setup.follows_load and (setup.model.populations or get_demand(state, setup.model.usage))
         self.load = ConfiguredLoad(setup.model, setup.began_unix_s) if has_load else None
         self.hpas = hpas
@@ -312,14 +314,6 @@ class Components:
         """Return the startup time of the controller manager or scheduler, which the run's offsets may override."""
         start_s = self.phases.component_start_s
         return self.control_plane.component_start_s if start_s is None else start_s
-
-    def cut(self, cut: NetworkPartition) -> None:
-        """Start a network partition between two sets of nodes."""
-        self.status.cuts.append(cut)
-
-    def heal(self, cut: NetworkPartition) -> None:
-        """End a network partition that ``cut`` started."""
-        self.status.cuts.remove(cut)
 
     def count_etcd_members_up(self) -> int:
         """Count the etcd members that are running and not partitioned away."""
@@ -599,30 +593,12 @@ class Components:
         self._live.clear()
         self.processes[name] = self._create_process(name, now, restarted=True)
 
-    def _create_node_removers(self, setup: Setup) -> list[Controller]:
-        if setup.removal is None:
-            return []
-        from gxsim.kube.node_pools.removal import NodeRemover  # only replays and savings remove nodes
-
-        return [NodeRemover(self.state, setup.profile, self.evictions, setup.removal)]
-
-    def _create_operators(self) -> Controller:
-        from gxsim.kube.controllers.operators.controller import Operators  # deferred for a faster start-up
-
-        return Operators(self.state, self.admission, self.attachments)
-
     def _create_process(self, name: str, now: float, *, restarted: bool) -> list[Controller]:
         """Create the controllers of the process *name*. Unless *restarted*, they resume from the state."""
-        return (
-            self._create_controller_manager(now, restarted=restarted)
-            if name == CONTROLLERS
-            else [self._create_scheduler()]
-        )
-
-    def _create_scheduler(self) -> Controller:
-        return Scheduler(
-            self.state, self.framework, self.control_plane, first_flush_s=self.phases.flush_s, processes=self.status
-        )
+        if name == CONTROLLERS:
+            return self._create_controller_manager(now, restarted=restarted)
+        flush_s = self.phases.flush_s
+        return [Scheduler(self.state, self.framework, self.control_plane, first_flush_s=flush_s, processes=self.status)]
 
     def _create_controller_manager(self, now: float, *, restarted: bool) -> list[Controller]:
         """Create the controllers of a kube-controller-manager. If *restarted*, periodic loops start at *now*."""

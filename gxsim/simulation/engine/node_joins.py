@@ -97,8 +97,8 @@ def _extend_partitions(components: Components, rows: range) -> None:
     for partition in components.state.degradations.open:
         if partition.severs and partition.near.nodes and partition.far is None:
             near = frozenset(partition.near.nodes)
-            components.heal((near, frozenset(range(rows.start)) - near))
-            components.cut((near, frozenset(range(rows.stop)) - near))
+            components.status.cuts.remove((near, frozenset(range(rows.start)) - near))
+            components.status.cuts.append((near, frozenset(range(rows.stop)) - near))
 
 
 def _extend[Record](record: Record, initial: Record) -> Record:

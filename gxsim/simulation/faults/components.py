@@ -7,7 +7,7 @@ from gxsim.kube.state.records import ETCD
 from gxsim.model.base.fields import spec
 from gxsim.model.spec.fault import FaultEffect
 from gxsim.simulation.engine.components import COMPONENTS, QUOTA
-from gxsim.simulation.faults.fault_kind import FaultContext, FaultKind
+from gxsim.simulation.faults.kinds import FaultContext, FaultKind
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -22,7 +22,7 @@ from gxsim.kube.state.degradation import (
 )
 from gxsim.model.base.fields import spec
 from gxsim.model.spec.fault import Fault, FaultEffect, FaultSelector
-from gxsim.simulation.faults.fault_kind import FaultContext, FaultKind
+from gxsim.simulation.faults.kinds import FaultContext, FaultKind
 from gxsim.simulation.faults.targets import select_nodes, select_pods, selects_pods
 
 INDEPENDENT = "messages are simulated independently"
@@ -125,14 +125,14 @@ def begin_degradation(context: FaultContext, rows: Sequence[int]) -> None:
     degradation = replace(degradation, far=far)
     context.state.degrade(degradation)
     if degradation.severs and near.nodes and (far is None or far.nodes):
-        context.components.cut(_partition_sides(context, degradation))
+        context.components.status.cuts.append(_partition_sides(context, degradation))
 
 
 def end_degradation(context: FaultContext, rows: Sequence[int]) -> None:
     """End the fault that was started on *rows*."""
     ended = context.state.recover(context.fault.name, _near_side(context.fault, rows), context.now)
     if ended.severs and ended.near.nodes and (ended.far is None or ended.far.nodes):
-        context.components.heal(_partition_sides(context, ended))
+        context.components.status.cuts.remove(_partition_sides(context, ended))
 
 
 def _near_side(fault: Fault, rows: Sequence[int]) -> FaultTargets:

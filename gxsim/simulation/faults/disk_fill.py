@@ -9,7 +9,7 @@ from gxsim.kube.state import PENDING, ClusterState
 from gxsim.model.base.fields import spec
 from gxsim.model.spec.fault import Fault, FaultEffect
 from gxsim.simulation.engine.components import DISK
-from gxsim.simulation.faults.fault_kind import FaultContext, FaultKind
+from gxsim.simulation.faults.kinds import FaultContext, FaultKind
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

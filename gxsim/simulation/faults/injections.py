@@ -17,16 +17,16 @@ from gxsim.model.base.input_limits import format_limit
 from gxsim.model.spec.fault import Fault
 from gxsim.model.spec.model import ConsensusGroup, FailureDomain
 from gxsim.simulation.engine.components import COMPONENTS
-from gxsim.simulation.faults.fault_kind import FaultKind
-from gxsim.simulation.faults.kinds import WORKFLOW, WORKFLOW_ACTIONS, find_fault_kind
-from gxsim.simulation.faults.leaders import RaftLeader, narrow_to_group
+from gxsim.simulation.faults.kinds import WORKFLOW, WORKFLOW_ACTIONS, FaultKind, find_fault_kind
 from gxsim.simulation.faults.parameters import read_parameters
 from gxsim.simulation.faults.targets import (
     ZONE_CHAOS,
+    RaftLeader,
     check_selector,
     expand_failure_domains,
     group_nodes_by_zone,
     has_common_cause,
+    narrow_to_group,
     parse_mode_value,
     pick_by_mode,
     select_nodes,

@@ -13,9 +13,8 @@ from gxsim.kube.node_pools.instances import lose_volumes, terminate_instance
 from gxsim.kube.state import Event, pod_workload_kind
 from gxsim.kube.state.lost_disks import DIRECTORY_LOST, LostDisks
 from gxsim.model.base.fields import spec
-from gxsim.model.spec.fault import FaultEffect
-from gxsim.simulation.faults.fault_kind import FaultContext, FaultKind
-from gxsim.simulation.faults.nodes import repair_node, stop_node
+from gxsim.simulation.faults.kinds import FaultContext
+from gxsim.simulation.faults.nodes import node_fault, repair_node, stop_node
 from gxsim.simulation.raft.lost_voters import DISK_ERASED, VOTER_LOST
 
 # By providerID scheme. Sources: "Spot Instance interruption notices" (EC2), "Spot VMs" (GKE and Azure).
@@ -80,29 +79,20 @@ def rejoin_node(context: FaultContext, node: int) -> None:
 
 
 KINDS = (
-    FaultKind(
-        kind="NodeChaos",
+    node_fault(
         action="node-terminate",
         aliases=("node_termination_scenario",),
-        targets="nodes",
-        effect=FaultEffect.STOPS_NODES,
         begins="{t}: destroyed with all its disks",
         begin=terminate_node,
     ),
-    FaultKind(
-        kind="NodeChaos",
+    node_fault(
         action="spot-interruption",
-        targets="nodes",
-        effect=FaultEffect.STOPS_NODES,
         begins="{t}: Spot interruption notice",
         parameters=Interruption,
         begin=interrupt_node,
     ),
-    FaultKind(
-        kind="NodeChaos",
+    node_fault(
         action="node-reinstall",
-        targets="nodes",
-        effect=FaultEffect.STOPS_NODES,
         begins="{t}: stopped for reinstallation, disks erased",
         ends="{t}: back with empty disks",
         parameters=Reinstall,

@@ -8,7 +8,7 @@ from gxsim.kube.state import ClusterState
 from gxsim.kube.state.timeline import LevelKey
 from gxsim.model.base.fields import spec
 from gxsim.model.spec.fault import Fault, FaultEffect
-from gxsim.simulation.faults.fault_kind import FaultContext, FaultKind
+from gxsim.simulation.faults.kinds import FaultContext, FaultKind
 from gxsim.simulation.faults.targets import selects_pods
 
 

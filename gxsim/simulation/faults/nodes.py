@@ -1,6 +1,7 @@
 """Node failures, and operator actions on nodes such as cordon, drain and taint."""
 
 from dataclasses import dataclass, replace
+from functools import partial
 
 from gxsim.kube.controllers.node.node_lifecycle import NO_EXECUTE, NO_SCHEDULE
 from gxsim.kube.node_pools.instances import retire, stop_host
@@ -9,7 +10,7 @@ from gxsim.model.base.fields import spec
 from gxsim.model.k8s.node import REGION_LABELS, ZONE_LABELS, Taint, zone_of
 from gxsim.model.k8s.node_pool import find_pool
 from gxsim.model.spec.fault import FaultEffect
-from gxsim.simulation.faults.fault_kind import FaultContext, FaultKind
+from gxsim.simulation.faults.kinds import FaultContext, FaultKind
 
 
 def stop_node(context: FaultContext, node: int) -> None:
@@ -117,12 +118,11 @@ def register_node(context: FaultContext, node: int) -> None:
     context.state.restore_node(node)
 
 
-NODE_STOP = FaultKind(
-    kind="NodeChaos",
+node_fault = partial(FaultKind, kind="NodeChaos", targets="nodes", effect=FaultEffect.STOPS_NODES)
+_operation = partial(node_fault, effect=FaultEffect.CHANGES_OBJECTS, by_operator=True)
+NODE_STOP = node_fault(
     action="node-stop",
     aliases=("node_stop_scenario", "node_stop_start_scenario", "node-poweroff"),
-    targets="nodes",
-    effect=FaultEffect.STOPS_NODES,
     begins="{t}: stopped",
     ends="{t}: recovered",
     begin=stop_node,
@@ -138,8 +138,7 @@ KINDS = (
         begins="{t}: rebooting",
         begin=reboot_node,
     ),
-    FaultKind(
-        kind="NodeChaos",
+    node_fault(
         action="kubelet-stop",
         aliases=(
             "stop_kubelet_scenario",
@@ -147,56 +146,40 @@ KINDS = (
             "restart_kubelet_scenario",
             "kubelet-service-kill",
         ),
-        targets="nodes",
         effect=FaultEffect.STOPS_COMPONENTS,
         begins="{t}: kubelet stopped, containers keep running",
         ends="{t}: kubelet restarted",
         begin=stop_kubelet,
         end=start_kubelet,
     ),
-    FaultKind(
-        kind="NodeChaos",
+    _operation(
         action="node-cordon",
         aliases=("cordon",),
-        targets="nodes",
-        effect=FaultEffect.CHANGES_OBJECTS,
-        by_operator=True,
         begins="{t}: cordoned",
         ends="{t}: uncordoned",
         begin=cordon,
         end=uncordon,
     ),
-    FaultKind(
-        kind="NodeChaos",
+    _operation(
         action="node-drain",
         aliases=("drain",),
-        targets="nodes",
         effect=FaultEffect.DRAINS_NODES,
-        by_operator=True,
         begins="{t}: cordoned, drain started",
         ends="{t}: uncordoned",
         begin=drain,
         end=end_drain,
     ),
-    FaultKind(
-        kind="NodeChaos",
+    _operation(
         action="node-taint",
         aliases=("taint",),
-        targets="nodes",
-        effect=FaultEffect.CHANGES_OBJECTS,
-        by_operator=True,
         begins="{t}: tainted",
         ends="{t}: taint removed",
         parameters=TaintParameters,
         begin=add_taint,
         end=remove_taint,
     ),
-    FaultKind(
-        kind="NodeChaos",
+    _operation(
         action="node-delete",
-        targets="nodes",
-        effect=FaultEffect.CHANGES_OBJECTS,
-        by_operator=True,
         only_deletes=True,
         begins="{t}: Node object deleted",
         ends="{t}: registered again",

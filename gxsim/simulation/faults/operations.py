@@ -3,6 +3,7 @@
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
+from functools import partial
 
 import numpy as np
 
@@ -33,7 +34,7 @@ from gxsim.model.k8s.cluster import Cluster, PodDisruptionBudget, Workload
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.spec.fault import Fault, FaultEffect
 from gxsim.simulation.engine.components import Components
-from gxsim.simulation.faults.fault_kind import EXTRA_PARAMETERS, FaultContext, FaultKind
+from gxsim.simulation.faults.kinds import EXTRA_PARAMETERS, FaultContext, FaultKind
 
 RESTARTED_AT = "kubectl.kubernetes.io/restartedAt"  # defaultObjectRestarter in kubectl pkg/polymorphichelpers
 
@@ -366,13 +367,11 @@ def _check_file(state: ClusterState, fault: Fault, parameters: Apply, rows: Sequ
     return None if is_read else ("parameters.file", "expected a manifest file referenced from a scenario file")
 
 
+_operation = partial(FaultKind, kind="Operation", effect=FaultEffect.CHANGES_OBJECTS, by_operator=True)
 KINDS = (
-    FaultKind(
-        kind="Operation",
+    _operation(
         action="apply",
         targets="the cluster",
-        effect=FaultEffect.CHANGES_OBJECTS,
-        by_operator=True,
         begins="kubectl apply",
         parameters=Apply,
         remark=Rollout.remark,
@@ -380,12 +379,9 @@ KINDS = (
         begin=apply_manifests,
         with_duration=_make_revertible,
     ),
-    FaultKind(
-        kind="Operation",
+    _operation(
         action="delete-policy",
         targets="the cluster",
-        effect=FaultEffect.CHANGES_OBJECTS,
-        by_operator=True,
         only_deletes=True,
         begins="network policy",
         parameters=DeletePolicy,
@@ -393,65 +389,47 @@ KINDS = (
         check=_check_policy,
         begin=delete_policy,
     ),
-    FaultKind(
-        kind="Operation",
+    _operation(
         action="scale",
         targets="workloads",
-        effect=FaultEffect.CHANGES_OBJECTS,
-        by_operator=True,
         begins="{t}: scaled",
         parameters=Scale,
         begin=scale_workload,
     ),
-    FaultKind(
-        kind="Operation",
+    _operation(
         action="rollout-restart",
         aliases=("rolling-update",),
         targets="workloads",
-        effect=FaultEffect.CHANGES_OBJECTS,
-        by_operator=True,
         begins="{t}: rollout restarted",
         parameters=Rollout,
         remark=Rollout.remark,
         begin=restart_rollout,
     ),
-    FaultKind(
-        kind="Operation",
+    _operation(
         action="rollout-undo",
         aliases=("undo",),
         targets="workloads",
-        effect=FaultEffect.CHANGES_OBJECTS,
-        by_operator=True,
         begins="{t}: kubectl rollout undo",
         begin=undo_rollout,
     ),
-    FaultKind(
-        kind="Operation",
+    _operation(
         action="force-delete",
         targets="workloads",
-        effect=FaultEffect.CHANGES_OBJECTS,
-        by_operator=True,
         begins="{t}: pods on NotReady nodes force-deleted",
         parameters=ForceDelete,
         remark=ForceDelete.remark,
         begin=force_delete,
     ),
-    FaultKind(
-        kind="Operation",
+    _operation(
         action="restore",
         targets="workloads",
-        effect=FaultEffect.CHANGES_OBJECTS,
-        by_operator=True,
         begins="{t}: restore started",
         parameters=RestoreBackup,
         begin=restore_backup,
     ),
-    FaultKind(
-        kind="Operation",
+    _operation(
         action="quota",
         targets="the cluster",
-        effect=FaultEffect.CHANGES_OBJECTS,
-        by_operator=True,
         begins="ResourceQuota applied",
         parameters=Quota,
         check=_check_namespace,

@@ -12,8 +12,7 @@ from gxsim.loader.scenario.no_effect import notes_on_ignored_fields
 from gxsim.model.base.fields import unit_of, yaml_name
 from gxsim.model.base.notes import NO_EFFECT, Note
 from gxsim.model.spec.fault import Fault
-from gxsim.simulation.faults.fault_kind import EXTRA_PARAMETERS, FaultKind
-from gxsim.simulation.faults.kinds import find_fault_kind
+from gxsim.simulation.faults.kinds import EXTRA_PARAMETERS, FaultKind, find_fault_kind
 
 
 class _Parameters(Document):

@@ -2,6 +2,7 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass
+from functools import partial
 
 from gxsim.kube.controllers.common.bad_revisions import BadRevisions, CrashingPods, current_revision, pod_revision
 from gxsim.kube.controllers.common.deletion import delete_pod
@@ -9,7 +10,7 @@ from gxsim.kube.controllers.common.inherited_failures import FailingReplicas
 from gxsim.kube.state.columns import EXIT_KILLED
 from gxsim.model.base.fields import spec
 from gxsim.model.spec.fault import Fault, FaultEffect
-from gxsim.simulation.faults.fault_kind import FaultContext, FaultKind
+from gxsim.simulation.faults.kinds import FaultContext, FaultKind
 from gxsim.simulation.faults.targets import select_owners, selects_pods
 
 
@@ -103,53 +104,40 @@ def _selects_templates(fault: Fault) -> bool:
     return fault.mode == "all" and selects_pods(selector) and not (is_narrow or selector.leader_of)
 
 
+_pod_fault = partial(FaultKind, kind="PodChaos", targets="pods", effect=FaultEffect.FAILS_PODS)
 KINDS = (
-    FaultKind(
-        kind="PodChaos",
+    _pod_fault(
         action="pod-kill",
         aliases=("pod-delete",),
-        targets="pods",
         effect=FaultEffect.DELETES_PODS,
         by_operator=True,
         begins="{t}: deleted",
         parameters=PodKill,
         begin=kill_pod,
     ),
-    FaultKind(
-        kind="PodChaos",
+    _pod_fault(
         action="pod-failure",
-        targets="pods",
-        effect=FaultEffect.FAILS_PODS,
         begins="{t}: stopped responding",
         ends="{t}: fault ended",
         parameters=PodFailure,
         begin=begin_pod_failure,
         end=end_pod_failure,
     ),
-    FaultKind(
-        kind="PodChaos",
+    _pod_fault(
         action="pod-unresponsive",
         aliases=("unresponsive",),
-        targets="pods",
-        effect=FaultEffect.FAILS_PODS,
         begins="{t}: hung",
         ends="{t}: fault ended",
         begin=stall_pod,
         end=unstall_pod,
     ),
-    FaultKind(
-        kind="PodChaos",
+    _pod_fault(
         action="container-kill",
-        targets="pods",
-        effect=FaultEffect.FAILS_PODS,
         begins="{t}: containers killed",
         begin=crash_pod,
     ),
-    FaultKind(
-        kind="PodChaos",
+    _pod_fault(
         action="crash-loop",
-        targets="pods",
-        effect=FaultEffect.FAILS_PODS,
         begins="{t}: crash loop started",
         ends="{t}: crash loop ended",
         parameters=CrashLoop,

@@ -12,9 +12,9 @@ from gxsim.model.base.table import SOONEST_S
 from gxsim.model.spec.fault import Fault
 from gxsim.model.spec.model import Model
 from gxsim.simulation.engine.components import COMPONENTS, Components
-from gxsim.simulation.faults.fault_kind import FaultContext, FaultKind
 from gxsim.simulation.faults.injections import Injection, build_injections, next_occurrence
-from gxsim.simulation.faults.leaders import RaftLeader, find_leader
+from gxsim.simulation.faults.kinds import FaultContext, FaultKind
+from gxsim.simulation.faults.targets import RaftLeader, find_leader
 from gxsim.util.rng import NO_OBJECT, Streams
 
 RETRY_INTERVAL_S = 5.0  # how long an operator or chaos tool waits after a failed request

@@ -1,18 +1,24 @@
 """Resolve the targets of a fault: its selector picks nodes or pods, and its mode picks how many.
 
 The nodes of a common cause fail together, so each selected failure domain, zone or region gets its own fault.
+
+``leaderOf`` selects the member that leads a Raft group at the moment a fault starts. Elections do not feed back into
+the cluster, so they are simulated after a run. To find the leader during a run, they are simulated over the Timeline so
+far. The random numbers are the same, so the final leader history agrees.
 """
 
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.errors import ScenarioError, raise_all
 from gxsim.kube.state import NO_OWNER, PHASE_RUNNING, PHASES, ClusterState
+from gxsim.kube.state.timeline import Timeline
 from gxsim.loader.files.fields import suggest_name
 from gxsim.loader.files.problems import raise_if_left_out
 from gxsim.loader.node_pools.node_sets import (
@@ -26,8 +32,12 @@ from gxsim.loader.scenario.targets import LABELS, matches_workload, node_locatio
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.k8s.selectors import Requirement
 from gxsim.model.spec.fault import Fault, FaultSelector
-from gxsim.model.spec.model import FailureDomain
+from gxsim.model.spec.model import ConsensusGroup, FailureDomain, Model
+from gxsim.simulation.faults.kinds import FaultKind
+from gxsim.simulation.raft.members import count_members_up
 from gxsim.util.rng import Streams
+lazy from gxsim.simulation.dependencies.delays import delays_by_region
+lazy from gxsim.simulation.engine.raft_groups import simulate_elections  # most runs hold no election
 
 ADD_NODES = "Add Nodes or a snapshot to manifests, or use --node-shape count=3,cpu=4,memory=16Gi"
 ZONE_CHAOS, REGION_OUTAGE = "ZoneChaos", "region-outage"
@@ -348,3 +358,58 @@ def group_nodes_by_zone(state: ClusterState, fault: Fault, rows: Sequence[int]) 
         name = "/".join(filter(None, (node_location(state.nodes[row], "Region"), zone)))
         groups.setdefault(name or "no zone", []).append(row)
     return groups
+
+
+class RaftLeader(NamedTuple):
+    """The rows of the node and the pod of a leader. ``pod`` is None if the members run directly on nodes."""
+
+    node: int
+    pod: int | None
+
+
+def find_led_group(state: ClusterState, groups: Sequence[ConsensusGroup], name: str, path: str) -> ConsensusGroup:
+    """Return the group *name*. Raise ScenarioError at *path* unless a fault can hit its leader."""
+    by_name = {group.name: group for group in groups}
+    if name not in by_name:
+        hint = suggest_name(name, list(by_name)) if by_name else "add it to consensusGroups in the Model"
+        raise ScenarioError(path, f"consensus group {name!r} not found; {hint}")
+    group = by_name[name]
+    if group.outside:
+        raise ScenarioError(path, f"the leader of {name} may be outside the cluster; name a member instead")
+    _, voters = count_members_up(state, group)
+    if not voters:
+        raise ScenarioError(path, f"consensus group {name} has no members in the input; add their manifests")
+    return group
+
+
+def narrow_to_group(
+    state: ClusterState, fault: Fault, kind: FaultKind, groups: Sequence[ConsensusGroup], path: str
+) -> Fault:
+    """Validate the ``leaderOf`` of *fault*, and make a fault that can hit nodes or pods hit what the members are."""
+    if fault.target is not None and fault.target.leader_of:
+        raise ScenarioError(f"{path}.target.leaderOf", "only valid in selector; swap selector and target")
+    selector, path = fault.selector, f"{path}.selector.leaderOf"
+    if not selector.leader_of:
+        return fault
+    group = find_led_group(state, groups, selector.leader_of, path)
+    if fault.kind == ZONE_CHAOS or selector.failure_domains:
+        raise ScenarioError(path, "selects one node or pod, not a zone or failure domain; use NodeChaos or PodChaos")
+    if kind.targets in ("components", "workloads", "the cluster"):
+        raise ScenarioError(path, f"{kind.action} targets {kind.targets}, not a node or pod")
+    if kind.targets == "pods" and not group.namespace:
+        raise ScenarioError(path, f"the members of {group.name} are nodes, not pods; use NodeChaos")
+    if kind.targets == "nodes" or not group.namespace:
+        return fault
+    return replace(fault, selector=replace(selector, namespaces=selector.namespaces or (group.namespace,)))
+
+
+def find_leader(timeline: Timeline, model: Model, group: ConsensusGroup, streams: Streams) -> RaftLeader | None:
+    """Return the leader of *group* at the end of *timeline*, or None. The run's *streams* stay unused."""
+
+    delays_s = delays_by_region(model.network, timeline.state.nodes)
+    for history in simulate_elections(timeline, [group], delays_s, Streams(streams.seed, streams.replication)):
+        member, members = int(history.leader[-1]), history.members
+        if member >= 0:
+            pod = int(members.pod[-1, member]) if group.namespace else None
+            return RaftLeader(int(members.node[-1, member]), pod)
+    return None

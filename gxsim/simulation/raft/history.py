@@ -14,7 +14,7 @@ from gxsim.util.kernels.commit import commit_latency
 from gxsim.util.kernels.retransmission import MIN_RTO_S, mean_retransmission_s
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(frozen=True, slots=True)
 class LeaderHistory:
     """The leadership of a group over time. Each array has one value per change, which holds from ``times_s`` on.
 
@@ -75,18 +75,8 @@ class HistoryRecorder:
             self.rows.append(row)
 
     def history(self, members: Members) -> LeaderHistory:
-        """Convert the recorded rows into a ``LeaderHistory``."""
-        times_s, leader, term, rival, writable, believed, commit_s = map(np.array, zip(*self.rows, strict=True))
-        return LeaderHistory(
-            members=members,
-            times_s=times_s,
-            leader=leader,
-            term=term,
-            rival=rival,
-            writable=writable,
-            believed=believed,
-            commit_s=commit_s,
-        )
+        """Convert the recorded rows into a ``LeaderHistory``, whose arrays have the same order."""
+        return LeaderHistory(members, *map(np.array, zip(*self.rows, strict=True)))
 
 
 def _commit_s(profile: RaftProfile, leader: int, current: GroupConditions) -> float:

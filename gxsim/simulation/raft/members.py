@@ -142,8 +142,7 @@ def _pod_member_history(timeline: Timeline, group: ConsensusGroup) -> Members:
     names = sorted(voter_names(state, group, member_rows))
     is_member = np.zeros(len(state.pod_names), bool)
     is_member[member_rows] = True
-    changes = [timeline.changes(quantity) for quantity in POD_COLUMNS]
-    picked = [(c.times_s[is_member[c.rows]], c.rows[is_member[c.rows]], c.values[is_member[c.rows]]) for c in changes]
+    picked = [timeline.changes(quantity).for_rows(is_member) for quantity in POD_COLUMNS]
     times_s, rows, values = combine(picked, [0, 0, 0, PENDING])
     lost_s = voter_logs(state, group).lost_s
     unreported_s, is_unreported = find_unreported_members(timeline, member_rows)
@@ -237,8 +236,4 @@ def find_unreported_members(timeline: Timeline, pods: NDArray[np.intp]) -> tuple
 
 def _read_rows(timeline: Timeline, column: str, rows: NDArray, times_s: NDArray) -> NDArray:
     """Return *column* with the shape (times, rows). Before its first change, a row is 0."""
-    series = []
-    for row in rows.tolist():
-        changes_s, values = timeline.changes(column).for_row(row)
-        series.append(np.append(0, values)[np.searchsorted(changes_s, times_s, side="right")])
-    return np.array(series).T
+    return np.array([at(*timeline.changes(column).for_row(row), times_s) for row in rows.tolist()]).T

@@ -2,7 +2,6 @@
 
 import math
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 import numpy as np
 from numpy.typing import NDArray
@@ -15,10 +14,7 @@ from gxsim.simulation.raft.profiles import RaftProfile, group_profile
 from gxsim.util.kernels.commit import commit_latency
 from gxsim.util.kernels.intervals import at, durations, runs
 from gxsim.util.kernels.quorum import majority
-
-if TYPE_CHECKING:
-    from gxsim.simulation.raft.history import LeaderHistory
-
+lazy from gxsim.simulation.raft.history import LeaderHistory
 
 LEADERLESS = "leaderless"  # with a group's name, the key of a Timeline level that is 1 while it keeps no leader
 MIN_STALL_TIMEOUTS = 10  # election timeouts without a write; an election takes one or two, and a split vote two more

@@ -25,6 +25,7 @@ from gxsim.simulation.results.jobs import (
     counted_job_rows,
     job_rows,
 )
+from gxsim.util.grouping import group_by
 from gxsim.util.kernels.intervals import at
 
 FORBID, DEADLINE, CONTROLLER_DOWN, SUSPENDED, OTHER = range(5)  # the reasons for skipped runs that have a column
@@ -72,15 +73,10 @@ def job_tables(timeline: Timeline, model: Model, began_unix_s: float) -> tuple[T
     """Build the tables ``jobs`` and ``cron_jobs`` for a run that starts at the Unix time *began_unix_s*."""
     pods, owners = JobPods(timeline), timeline.state.owners
     jobs = job_rows(pods, model)
-    jobs_by_parent, events_by_name = (
-        defaultdict[int, dict[int, JobOutcomeRow]](dict),
-        defaultdict[str, list[Event]](list),
-    )
+    jobs_by_parent = defaultdict[int, dict[int, JobOutcomeRow]](dict)
     for job, row in jobs.items():
         jobs_by_parent[owners[job].parent][job] = row
-    for event in timeline.events:
-        if event.kind == "CronJob":
-            events_by_name[event.name].append(event)
+    events_by_name = group_by((e for e in timeline.events if e.kind == "CronJob"), lambda event: event.name)
     all_jobs, counted_by_parent = list(jobs.values()), defaultdict[int, list[JobOutcomeRow]](list)
     for cron_job, job_row in counted_job_rows(timeline, model):
         counted_by_parent[cron_job].append(job_row)

@@ -11,6 +11,7 @@ from gxsim.simulation.dependencies.graph import GROUP
 from gxsim.simulation.raft.lost_voters import VOTER_LOST
 from gxsim.simulation.results.ranges import LOST_VOTER, OUT_OF_MEMORY, STUCK_ROLLOUT, WORKLOAD, RunMetrics, flag_metric
 from gxsim.simulation.results.rollouts import stalled_rollouts
+from gxsim.util.grouping import group_by
 
 
 def event_flags(timeline: Timeline) -> RunMetrics:
@@ -31,9 +32,7 @@ def memory_events(timeline: Timeline, from_s: float) -> dict[tuple[str, str], li
     """Group the out-of-memory Events from *from_s* on by (node name, workload)."""
     state, grouped = timeline.state, defaultdict[tuple[str, str], list[Event]](list)
     events = [event for event in timeline.events if event.time_s >= from_s and is_out_of_memory(event)]
-    rows = defaultdict[str, list[int]](list)  # a StatefulSet reuses pod names
-    for pod in range(len(state.pod_names) if events else 0):
-        rows[state.pod_key(pod)].append(pod)
+    rows = group_by(range(len(state.pod_names) if events else 0), state.pod_key)  # a StatefulSet reuses pod names
     for event in events:
         bound = [pod for pod in rows[event.name] if state.pod_node[pod] >= 0]
         pod = max((pod for pod in bound if state.pod_created_s[pod] < event.time_s), default=bound[0])

@@ -1,18 +1,21 @@
-"""The tables ``health`` and ``failing``: when each object in the dependency graph was unhealthy, and the root cause."""
+"""The tables ``health``, ``failing`` and ``uptime``: when and why each object in the dependency graph was unhealthy."""
 
 import math
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Annotated, NamedTuple
 
+import numpy as np
+
 from gxsim.model.base.table import Joined, Row, Table, TableSchema
-from gxsim.simulation.dependencies.graph import CHANNEL, PATH, Vertex
+from gxsim.simulation.dependencies.graph import CHANNEL, CONTROL_PLANE, GROUP, PATH, SERVICE, Vertex
 from gxsim.simulation.dependencies.health import Health, HealthInterval
 from gxsim.simulation.dependencies.outages import CALLED_KINDS, Outage, called_or_dependent, find_outages
 from gxsim.simulation.dependencies.propagation import FAILS, MAY_FAIL, STATES, is_selector
 from gxsim.simulation.dependencies.root_cause import RootCauseFinder, immediate_reason
 from gxsim.simulation.reasons import Reason
-from gxsim.util.kernels.intervals import total_duration_s
+from gxsim.simulation.results.services import SERVICES
+from gxsim.util.kernels.intervals import durations, runs, total_duration_s
 from gxsim.util.units import human_duration, listed
 
 RETRY, WAIT = "retry", "wait"  # what may rescue the requests of a failing path
@@ -20,6 +23,7 @@ CHAIN_SEPARATOR = " > "
 Why = Annotated[Reason | str, "Explanation of the cause", "Why"]
 FirstCause = Annotated[str, "Root cause, as namespace/Kind/name", "Root cause"]
 Chain = Annotated[Joined, "Dependency chain from this object to the root cause, separated by >"]
+UPTIME_KINDS = (PATH, CHANNEL, CONTROL_PLANE.kind, GROUP, SERVICE)  # in row order
 
 
 class HealthRow(Row, frozen=True):
@@ -96,12 +100,9 @@ def health_table(
     return HEALTH.build(sorted(rows, key=lambda row: (row.from_s, row.kind, row.object)))
 
 
-def failing_table(
-    health: Health, from_s: float, workloads: Iterable[Vertex] = (), *, explains: bool = True
-) -> Table[FailingRow]:
-    """Build the table ``failing`` of all outages that begin at *from_s* or later, including those of *workloads*."""
-    vertices = dict.fromkeys((*called_or_dependent(health), *workloads))
-    outages = find_outages(health, from_s=from_s, vertices=vertices, include_at_risk=True)
+def failing_table(health: Health, from_s: float, *, explains: bool = True) -> Table[FailingRow]:
+    """Build the table ``failing`` of all outages that begin at *from_s* or later."""
+    outages = find_outages(health, from_s=from_s, vertices=called_or_dependent(health), include_at_risk=True)
     return outage_table(health, outages, from_s, explains=explains)
 
 
@@ -214,3 +215,49 @@ def _sort_key(row: FailingRow) -> tuple[int, bool, float, str]:
     """Return the sort key of a ``failing`` row: by kind, down before at risk, longest first, then by name."""
     kind = CALLED_KINDS.index(row.kind) if row.kind in CALLED_KINDS else len(CALLED_KINDS)
     return kind, row.state != STATES[FAILS], -round(row.failing_s / 60, 0), row.object
+
+
+class UptimeRow(Row, frozen=True):
+    """Availability of request paths, channels, the control plane, consensus groups and Services."""
+
+    object: Annotated[str, "Namespace and name of the object", "Object"]
+    kind: Annotated[str, "Kind of the object", "Kind"]
+    available_percent: Annotated[float, "Percentage of the run in which it was not known to be down", "Available"]
+    failing_s: Annotated[float, "Total downtime; for a consensus group, time without quorum", "Total downtime"]
+    outages: Annotated[int, "Number of outages", "Outages"]
+    longest_s: Annotated[float, "Duration of the longest outage", "Longest"]
+    may_fail_s: Annotated[float, "Additional time in which it may be down", "May be down"]
+    available_low_percent: Annotated[float | None, "Minimum availability across runs; empty for a single run"] = None
+    available_high_percent: Annotated[float | None, "Maximum availability across runs"] = None
+    available_mean_percent: Annotated[float | None, "Mean availability across runs"] = None
+
+
+UPTIME = TableSchema.of(UptimeRow, "uptime")
+
+
+def uptime_table(health: Health) -> Table[UptimeRow]:
+    """Build the table ``uptime`` for one run."""
+    horizon_s, rows = health.timeline.horizon_s, []
+    for vertex in (vertex for kind in UPTIME_KINDS for vertex in health.graph.vertices_by_kind(kind)):
+        times_s, states = health.status(vertex)
+        durations_s = durations(times_s, horizon_s)
+        outages_s = [float(durations_s[first:past].sum()) for first, past in zip(*runs(states == FAILS), strict=True)]
+        rows.append(
+            UptimeRow(
+                object=vertex.key,
+                kind=vertex.kind,
+                available_percent=100 * (1 - sum(outages_s) / horizon_s),
+                failing_s=float(sum(outages_s)),
+                outages=int(np.count_nonzero(outages_s)),
+                longest_s=max(outages_s, default=0.0),
+                may_fail_s=float(durations_s[states == MAY_FAIL].sum()),
+            )
+        )
+    return UPTIME.build(rows)
+
+
+def services_without_pods(tables: Mapping[str, Table]) -> list[str]:
+    """Return the Services that are down for the whole run because they select no pod. ``services`` omits them."""
+    with_pods = {row.service for row in SERVICES.read(tables)}
+    down = (row for row in UPTIME.read(tables) if row.kind == SERVICE and not row.available_percent)
+    return [row.object for row in down if row.object not in with_pods]

@@ -27,6 +27,7 @@ from gxsim.model.base.model_options import ADD_RUN_TIME
 from gxsim.model.base.table import Row, TableSchema
 from gxsim.model.spec.model import Model
 from gxsim.simulation.results.pod_reasons import missing_pvc_reason
+from gxsim.util.grouping import group_by
 from gxsim.util.kernels.intervals import at, combine, steps
 from gxsim.util.units import human_duration, listed
 
@@ -142,9 +143,8 @@ def describe_assumed_run_times(run_s: Mapping[str, float | None]) -> str:
 
 def _events_by_job(timeline: Timeline) -> dict[int, list[Event]]:
     """Group Job Events by owner row. If Jobs share a name, an Event belongs to the latest one created by then."""
-    owners, named = timeline.state.owners, defaultdict[str, list[int]](list)
-    for row in owners_of_kind(timeline.state, "Job"):
-        named[owners[row].key].append(row)
+    owners = timeline.state.owners
+    named = group_by(owners_of_kind(timeline.state, "Job"), lambda row: owners[row].key)
     events = defaultdict[int, list[Event]](list)
     for event in timeline.events:
         if event.kind == "Job" and (rows := named.get(event.name)):
@@ -236,11 +236,8 @@ class JobPods:
     def _find_replaced(self) -> NDArray[np.bool_]:
         """Return a mask of the unfinished pods that a CronJob with ``concurrencyPolicy: Replace`` deleted."""
         owners, replaced = self.state.owners, np.zeros(len(self.deleted_s), bool)
-        jobs_by_parent = defaultdict[int, list[int]](list)
-        for job in self.pods_by_job:
-            if owners[job].parent != NO_OWNER:
-                jobs_by_parent[owners[job].parent].append(job)
-        for parent, jobs in jobs_by_parent.items():
+        owned = (job for job in self.pods_by_job if owners[job].parent != NO_OWNER)
+        for parent, jobs in group_by(owned, lambda job: owners[job].parent).items():
             cron = owners[parent].workload.cron
             if cron is not None and cron.concurrency_policy == "Replace":
                 for job, following in pairwise(jobs):

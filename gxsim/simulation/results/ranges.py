@@ -10,13 +10,12 @@ from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.simulation.dependencies.graph import GROUP, NODE, SERVICE
 from gxsim.simulation.results.consensus import WRITE_GAPS
 from gxsim.simulation.results.cron_jobs import CRON_JOBS
-from gxsim.simulation.results.health import FAILING
+from gxsim.simulation.results.health import FAILING, UPTIME, UptimeRow
 from gxsim.simulation.results.jobs import COMPLETE, JOBS
 from gxsim.simulation.results.pods import NOT_RECOVERED, PODS
 from gxsim.simulation.results.recovery_order import RETURNS
 from gxsim.simulation.results.services import SERVICES
 from gxsim.simulation.results.unrecovered import UNRECOVERED
-from gxsim.simulation.results.uptime import UPTIME, UptimeRow
 from gxsim.simulation.results.workloads import NODE_LOSSES, SKEWS
 
 WORKLOAD, EXPECTATION, JOB, CRON_JOB = "Workload", "Expectation", "Job", "CronJob"

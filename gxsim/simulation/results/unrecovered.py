@@ -2,9 +2,10 @@
 
 from collections import Counter, defaultdict
 from collections.abc import Iterator
-from typing import Annotated, NamedTuple
+from typing import Annotated
 
 import numpy as np
+from msgspec import structs
 
 from gxsim.kube.state import (
     NO_OWNER,
@@ -24,6 +25,7 @@ from gxsim.kube.state.timeline import Timeline
 from gxsim.kube.state.workloads import Resized
 from gxsim.model.base.table import Row, Table, TableSchema, TypedCell
 from gxsim.model.k8s.names import namespace_in
+from gxsim.simulation.dependencies.workloads import BATCH_KINDS
 from gxsim.simulation.reasons import Cause, Reason
 from gxsim.simulation.results.pod_reasons import PodReasons
 from gxsim.simulation.results.pods import NO_LONGER_WANTED, NOT_RECOVERED, PodFateRow, pod_table
@@ -50,21 +52,6 @@ class UnrecoveredRow(Row, frozen=True):
 
 
 UNRECOVERED = TableSchema.of(UnrecoveredRow, "unrecovered")
-BATCH_KINDS = ("Job", "CronJob")
-
-
-class DownReplica(NamedTuple):
-    """A pod that does not serve or, if *pod* is empty, a number of *pods* that were never created."""
-
-    workload: str
-    kind: str
-    pod: str
-    pods: int
-    node: str
-    since_s: float
-    reason: Reason | None
-    remedy: str
-    has_answered: bool = False
 
 
 def unrecovered_table(
@@ -91,27 +78,16 @@ def unrecovered_table(
         for row in failed
         if row.outcome in NOT_RECOVERED and (row.workload, row.successor or row.pod) not in named
     )
-    for workload, kind, pod, pods, node, since_s, reason, remedy, has_answered in replicas:
-        were_up = int(has_answered or (workload, pod) in down_since_s) if pod else min(pods, unreplaced[workload])
-        rows.append(
-            UnrecoveredRow(
-                workload=workload,
-                kind=kind,
-                pod=pod,
-                pods=pods,
-                node=node,
-                since_s=down_since_s.get((workload, pod), since_s),
-                cause=reason.cause if reason else Cause.NONE,
-                why=reason or "",
-                remedy=remedy,
-                never_up=pods - were_up,
-            )
-        )
+    for row in replicas:
+        key = row.workload, row.pod
+        were_up = int(key in down_since_s) if row.pod else unreplaced[row.workload]
+        since_s, never_up = down_since_s.get(key, row.since_s), max(0, row.never_up - were_up)
+        rows.append(structs.replace(row, since_s=since_s, never_up=never_up))
     rows.sort(key=lambda row: (order.index(row.cause), row.workload, row.pod))
     return UNRECOVERED.build(rows)
 
 
-def _find_down_replicas(timeline: Timeline, reasons: PodReasons) -> Iterator[DownReplica]:
+def _find_down_replicas(timeline: Timeline, reasons: PodReasons) -> Iterator[UnrecoveredRow]:
     """Yield every replica that should serve at the end of the run but does not, except those of Jobs."""
     state = timeline.state
     root, is_one_off = pod_top_owners(state), one_off_pods(state)
@@ -141,7 +117,9 @@ def _find_down_replicas(timeline: Timeline, reasons: PodReasons) -> Iterator[Dow
             yield _down_pod(timeline, pod, reasons)
 
 
-def _missing_ordinals(timeline: Timeline, owner: int, present: set[int], reasons: PodReasons) -> Iterator[DownReplica]:
+def _missing_ordinals(
+    timeline: Timeline, owner: int, present: set[int], reasons: PodReasons
+) -> Iterator[UnrecoveredRow]:
     """Yield the StatefulSet ordinals that are not *present*: each Terminating pod, and one count for the rest."""
     state = timeline.state
     absent = [ordinal for ordinal in state.owners[owner].ordinals if ordinal not in present]
@@ -159,7 +137,7 @@ def _missing_ordinals(timeline: Timeline, owner: int, present: set[int], reasons
         yield _uncreated_replicas(state, owner, uncreated, reasons)
 
 
-def _uncreated_replicas(state: ClusterState, owner: int, pods: int, reasons: PodReasons) -> DownReplica:
+def _uncreated_replicas(state: ClusterState, owner: int, pods: int, reasons: PodReasons) -> UnrecoveredRow:
     """Describe the number of *pods* that the controller in row *owner* has not created."""
     controller = state.owners[owner]
     name, since_s = controller.key, max(0.0, controller.created_s)
@@ -167,10 +145,11 @@ def _uncreated_replicas(state: ClusterState, owner: int, pods: int, reasons: Pod
         if resize.owner == owner and resize.before <= controller.replicas - pods < resize.after:
             since_s = resize.time_s
     reason = reasons.explain_missing_pod(owner)
-    return DownReplica(name, controller.kind, "", pods, "", since_s, reason, _remedy(state, owner, reason))
+    remedy = _remedy(state, owner, reason)
+    return UnrecoveredRow(name, controller.kind, "", pods, "", since_s, reason.cause, reason, remedy, never_up=pods)
 
 
-def _down_pod(timeline: Timeline, pod: int, reasons: PodReasons) -> DownReplica:
+def _down_pod(timeline: Timeline, pod: int, reasons: PodReasons) -> UnrecoveredRow:
     """Describe *pod*, which does not serve at the end of the run: since when, why, and how to fix it."""
     state = timeline.state
     node = int(state.pod_node[pod])
@@ -182,7 +161,8 @@ def _down_pod(timeline: Timeline, pod: int, reasons: PodReasons) -> DownReplica:
     is_running = node != PENDING and state.pod_running[pod] and not state.node_down[node]
     is_writing = bool(is_running and state.template_of(pod).persistent_claims)
     remedy = _remedy(state, pod_top_owner(state, pod), reason, is_writing=is_writing)
-    return DownReplica(workload, kind, name, 1, node_name, since_s, reason, remedy, answered_s is not None)
+    cause, never_up = reason.cause if reason else Cause.NONE, int(answered_s is None)
+    return UnrecoveredRow(workload, kind, name, 1, node_name, since_s, cause, reason or "", remedy, never_up)
 
 
 def _remedy(state: ClusterState, root: int, reason: Reason | None, *, is_writing: bool = False) -> str:

@@ -3,7 +3,7 @@
 from collections import Counter, defaultdict
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from typing import Annotated, NamedTuple
+from typing import Annotated
 
 import numpy as np
 from numpy.typing import NDArray
@@ -17,40 +17,20 @@ from gxsim.simulation.reasons import Cause, Reason
 from gxsim.simulation.results.rollouts import stuck_rollouts
 from gxsim.simulation.results.services import time_in_condition
 from gxsim.simulation.results.unrecovered import UnrecoveredRow
+from gxsim.util.grouping import group_by
 from gxsim.util.kernels.intervals import at
 
 
-class ReadyPods(NamedTuple):
-    """How many pods of a workload served during a run.
-
-    ``none_s`` is the time without a serving pod after the first one served, excluding time scaled to 0.
-    ``is_permanent`` is True if the run ends in that state.
-    """
-
-    workload: str
-    at_start: int
-    fewest: int
-    first_s: float | None  # None if no pod ever served
-    none_s: float
-    is_permanent: bool
-
-
-def summarize_ready_pods(timeline: Timeline, members: Mapping[str, list[int]]) -> list[ReadyPods]:
-    """Summarise the serving pods of each workload in *members*, which maps workload keys to pod rows."""
-    summaries, state = [], timeline.state
-    resizes = defaultdict[str, list[Resize]](list)
-    for resize in state.records.get_or_create(Resized).resizes:
-        resizes[state.owners[resize.owner].key].append(resize)
+def find_uninterrupted_workloads(timeline: Timeline, members: Mapping[str, list[int]]) -> set[str]:
+    """Return the workloads that have a serving pod throughout, unless scaled to 0. *members* has their pod rows."""
+    workloads, state = set[str](), timeline.state
+    resizes = group_by(state.records.get_or_create(Resized).resizes, lambda resize: state.owners[resize.owner].key)
     for series in ready_series(timeline, members) if members else ():
         series, is_wanted = _apply_resizes(series, resizes[series.name])
-        has_served = np.maximum.accumulate(series.answering) > 0
-        none_s, _, until_s = time_in_condition(
-            series, has_served & is_wanted & (series.answering == 0), timeline.horizon_s
-        )
-        first_s = float(series.times_s[has_served][0]) if has_served.any() else None
-        fewest, is_permanent = int(series.answering.min()), bool(none_s) and until_s is None
-        summaries.append(ReadyPods(series.name, series.answering_at_start, fewest, first_s, none_s, is_permanent))
-    return summaries
+        none_s, _, _ = time_in_condition(series, is_wanted & (series.answering == 0), timeline.horizon_s)
+        if series.answering_at_start and not none_s:
+            workloads.add(series.name)
+    return workloads
 
 
 def _apply_resizes(series: ServiceSeries, resizes: Sequence[Resize]) -> tuple[ServiceSeries, NDArray[np.bool_]]:

@@ -6,6 +6,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.kube.state.timeline import Timeline
+from gxsim.util.kernels.intervals import at
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -50,15 +51,10 @@ def disk_levels(timeline: Timeline, node: str, disk_bytes: float) -> DiskLevels 
     if len(known_s) == 0:
         return None
     both_s = np.union1d(known_s, rate_changes_s)  # the Timeline omits a value that equals the previous one
-    known_s, amounts = both_s, _at(both_s, known_s, amounts)
+    known_s, amounts = both_s, at(known_s, amounts, both_s)
     times_s = np.union1d(known_s, [timeline.horizon_s])
-    rate = _at(times_s, rate_changes_s, rates)
+    rate = at(rate_changes_s, rates, times_s)
     written = np.concatenate([[0.0], np.cumsum(rate[:-1] * np.diff(times_s))])
     last = np.searchsorted(known_s, times_s, side="right") - 1
     used = amounts[last] + written - written[np.searchsorted(times_s, known_s)][last]
     return DiskLevels(times_s=times_s, used_bytes=np.minimum(used, disk_bytes), rate_bytes=rate, disk_bytes=disk_bytes)
-
-
-def _at(times_s: NDArray, changed_s: NDArray, values: NDArray) -> NDArray:
-    """Return the values of a Timeline level at *times_s*; 0 before its first change."""
-    return np.append(values, 0.0)[np.searchsorted(changed_s, times_s, side="right") - 1]

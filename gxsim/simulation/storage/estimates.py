@@ -1,5 +1,6 @@
 """Closed-form storage estimates from a Model: growth, retained data and backup sizes."""
 
+from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
@@ -147,9 +148,7 @@ def total_disk_bytes(state: ClusterState) -> int | None:
 
 def format_pvc_sizes(pvcs: Sequence[RequestedPvc]) -> str:
     """Summarise *pvcs* by size, as in ``4 × 100Gi + 5 × 50Gi``."""
-    sizes: dict[int, int] = {}
-    for pvc in pvcs:
-        sizes[pvc.size_bytes] = sizes.get(pvc.size_bytes, 0) + 1
+    sizes = Counter(pvc.size_bytes for pvc in pvcs)
     return " + ".join(f"{count} × {human_bytes(size)}" for size, count in sorted(sizes.items(), reverse=True))
 
 

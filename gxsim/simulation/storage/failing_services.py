@@ -18,6 +18,7 @@ from gxsim.simulation.dependencies.workloads import pod_workload_vertices
 from gxsim.simulation.raft.members import live_voter_nodes, member_pods
 from gxsim.simulation.storage.forecast import Forecast
 from gxsim.simulation.storage.volume_locations import VolumeLocation, find_volume_locations
+from gxsim.util.grouping import group_by
 from gxsim.util.kernels.quorum import majority
 
 EVICTED = "the kubelet evicts its pods, and those with local volumes cannot be rescheduled"
@@ -98,9 +99,7 @@ class _Consumers:
     def __init__(self, state: ClusterState, model: Model):
         self._state, self.graph = state, get_graph(state, model)
         self.places = {location.claim: location for location in find_volume_locations(state, network=True)}
-        self.on_node = defaultdict[str, list[VolumeLocation]](list)
-        for location in self.places.values():
-            self.on_node[location.node_name(state)].append(location)
+        self.on_node = group_by(self.places.values(), lambda location: location.node_name(state))
         self._pods = defaultdict[str, list[int]](list)
         for pod, index in enumerate(state.pod_template.tolist()):
             for key in state.templates[index].claim_keys:
@@ -121,9 +120,7 @@ class _Consumers:
 
     def _members(self, state: ClusterState) -> Iterator[tuple[Vertex, list[int], int]]:
         """Yield (vertex, pod rows, pods needed) for each workload, Service and datastore without a group."""
-        by_workload = defaultdict[Vertex, list[int]](list)
-        for pod, workload in enumerate(pod_workload_vertices(state, self.graph)):
-            by_workload[workload].append(pod)
+        by_workload = group_by(range(len(state.pod_names)), pod_workload_vertices(state, self.graph).__getitem__)
         yield from ((workload, pods, 1) for workload, pods in by_workload.items())
         for service in state.cluster.services:
             yield service_vertex(service.key), np.flatnonzero(service_pod_mask(state, service)).tolist(), 1

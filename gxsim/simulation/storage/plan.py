@@ -37,6 +37,7 @@ from gxsim.simulation.storage.volume_locations import (
     empty_dir_counts,
     find_volume_locations,
 )
+from gxsim.util.grouping import group_by
 from gxsim.util.sentences import set_in_model
 
 FillTarget = tuple[str, int]  # the kind and index of a fill target: a PVC ("place"), backup space, a node, AWAY or ETCD
@@ -94,8 +95,8 @@ class StorageRow:
 
     name: str
     kind: str  # volume | copies | node | cluster | away | etcd
-    node: str  # empty for a network volume
-    workload: str
+    node: str = ""  # empty for a network volume
+    workload: str = ""
     size_bytes: float
     promised_bytes: float = 0.0
     max_bytes: float = np.inf  # for a volume: where the quota or retention of its store ends its growth
@@ -246,9 +247,7 @@ class _PlanBuilder:
     ):
         self.state, self.draws, self.etcd_quota_bytes = state, draws, etcd_quota_bytes
         self.disks, self.locations, self.counts = disks, list(disks.locations), disks.counts
-        self._in_namespace = defaultdict[str, list[int]](list)
-        for number, location in enumerate(self.locations):
-            self._in_namespace[location.namespace].append(number)
+        self._in_namespace = group_by(range(len(self.locations)), lambda number: self.locations[number].namespace)
         self._drivers: list[DataSource | BackupCopies] = []
         # the source drivers and their indices, by name
         self._sources = defaultdict[str, list[tuple[int, DataSource]]](list)
@@ -336,8 +335,7 @@ class _PlanBuilder:
             _, number, weights = min(members)  # The first member to reach the quota stops all writes.
             self._filled["quota", len(self._quotas)] = weights
             limits = self.locations[number].limits
-            quota = _sum_row(name, "etcd", limits.quota_bytes)
-            self._quotas.append(dataclasses.replace(quota, workload=name))
+            self._quotas.append(StorageRow(name=name, kind="etcd", workload=name, size_bytes=limits.quota_bytes))
 
     def _find_database_sources(self, number: int) -> dict[int, DataSource]:
         """Return the data sources in a volume other than WAL, by their index."""
@@ -466,16 +464,31 @@ class _PlanBuilder:
         disks = self.disks.size_bytes[list(self.disks.nodes)]
         for i, node in enumerate(self.disks.nodes):
             name = self.state.nodes[node].name
-            disk = _sum_row(name, "node", float(disks[i]), float(promised[i]), unknown=name in unknown)
-            rows.append(dataclasses.replace(disk, has_unknown_host=("node", node) not in self._filled))
-        cluster = _sum_row("cluster", "cluster", float(disks.sum()), float(promised.sum()), unknown=bool(unknown))
-        rows.append(dataclasses.replace(cluster, has_unknown_host=any(row.has_unknown_host for row in rows)))
+            disk = StorageRow(
+                name=name,
+                kind="node",
+                node=name,
+                size_bytes=float(disks[i]),
+                promised_bytes=float(promised[i]),
+                has_unknown_claims=name in unknown,
+                has_unknown_host=("node", node) not in self._filled,
+            )
+            rows.append(disk)
+        cluster = StorageRow(
+            name="cluster",
+            kind="cluster",
+            size_bytes=float(disks.sum()),
+            promised_bytes=float(promised.sum()),
+            has_unknown_claims=bool(unknown),
+            has_unknown_host=any(row.has_unknown_host for row in rows),
+        )
+        rows.append(cluster)
         table = [*weights, *on_nodes, on_nodes.sum(axis=0)]
         if OFF_NODE in self._filled:
-            rows.append(_sum_row("copies away from the nodes", "away", np.inf))
+            rows.append(StorageRow(name="copies away from the nodes", kind="away", size_bytes=np.inf))
             table.append(self._weights(OFF_NODE))
         if ETCD in self._filled and self.etcd_quota_bytes is not None:
-            rows.append(_sum_row("etcd's database", "etcd", float(self.etcd_quota_bytes)))
+            rows.append(StorageRow(name="etcd's database", kind="etcd", size_bytes=float(self.etcd_quota_bytes)))
             table.append(self._weights(ETCD))
         rows += self._quotas
         table += [self._weights(("quota", number)) for number in range(len(self._quotas))]
@@ -520,24 +533,6 @@ class _PlanBuilder:
 
 def _days(seconds: float | None) -> float | None:
     return None if seconds is None else seconds / DAY_S
-
-
-def _sum_row(
-    name: str, kind: str, size_bytes: float, promised_bytes: float = 0.0, *, unknown: bool = False
-) -> StorageRow:
-    """Build a row that belongs to no single workload, such as a node's disk or the cluster total.
-
-    *unknown* means that it holds PVCs whose growth is unknown.
-    """
-    return StorageRow(
-        name=name,
-        kind=kind,
-        node=name if kind == "node" else "",
-        workload="",
-        size_bytes=size_bytes,
-        promised_bytes=promised_bytes,
-        has_unknown_claims=unknown,
-    )
 
 
 def _with_driver_names(row: StorageRow, names: Sequence[str], filled: NDArray, growth_bytes: NDArray) -> StorageRow:

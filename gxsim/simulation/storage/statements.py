@@ -106,7 +106,8 @@ def _check_backup_retention(inputs: StorageInputs, statement: StorageStatement) 
     if backup is None:
         return _not_checkable(statement)
     retention = backup_retention(backup)
-    return _compare_times(statement, retention.amount, f"{retention.how} = {human_duration(retention.amount[0])}")
+    how = f"{retention.how} = {human_duration(retention.amount[0])}"
+    return _compare_ranges(statement, statement.time_s or (0.0, 0.0), retention.amount, _format_time_range, how)
 
 
 def _check_restore_time(inputs: StorageInputs, statement: StorageStatement) -> StatementCheck:
@@ -211,10 +212,6 @@ def _sum_ranges(ranges: Sequence[tuple[int, int]]) -> Range:
 def _compare_bytes(statement: StorageStatement, derived: Range, how: str) -> StatementCheck:
     stated = statement.amount_bytes or (0, 0)
     return _compare_ranges(statement, (float(stated[0]), float(stated[1])), derived, format_byte_range, how)
-
-
-def _compare_times(statement: StorageStatement, derived: Range, how: str) -> StatementCheck:
-    return _compare_ranges(statement, statement.time_s or (0.0, 0.0), derived, _format_time_range, how)
 
 
 def _compare_shares(statement: StorageStatement, derived: Range, how: str) -> StatementCheck:

@@ -33,7 +33,6 @@ class VolumeLocation:
     namespace: str
     workload: str
     ordinal: int
-    volume: str
     node: int
     size_bytes: int
     reclaim_policy: str
@@ -107,7 +106,6 @@ def find_volume_locations(
                 namespace=pvc.namespace,
                 workload=workload,
                 ordinal=ordinal,
-                volume=volume.name,
                 node=nodes[0],
                 size_bytes=volume.size_bytes,
                 reclaim_policy=volume.reclaim_policy,

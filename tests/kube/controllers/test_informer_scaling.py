@@ -20,8 +20,8 @@ from gxsim.kube.controllers.workloads.replica_set import is_active
 from gxsim.kube.kubelet.disks import Disks
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import PHASE_FAILED, PHASE_RUNNING, ClusterState
+from gxsim.simulation import simulator
 from gxsim.simulation.bootstrap.initial_state import initialize_state
-from gxsim.simulation.engine import rejections
 from gxsim.simulation.engine.setup import Setup
 from gxsim.simulation.simulator import Simulation
 from gxsim.util.rng import Streams
@@ -80,11 +80,11 @@ def test_rejected_pods_beyond_the_threshold_are_collected_oldest_first(tmp_path:
 def test_rejections_without_end_are_announced_and_bounded(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
-    monkeypatch.setattr(rejections, "PODS_PER_CHECK", 100)
+    monkeypatch.setattr(simulator, "PODS_PER_CHECK", 100)
     rejecting(tmp_path, 30 * 86_400, FULL | {"duration": "10s"})
     assert not caplog.messages
-    monkeypatch.setattr(rejections, "MAX_PODS", 300)
-    monkeypatch.setattr(rejections, "REJECTED_POD_S", 1.0)
+    monkeypatch.setattr(simulator, "MAX_PODS", 300)
+    monkeypatch.setattr(simulator, "REJECTED_POD_S", 1.0)
     with pytest.raises(ScenarioError, match=r"horizon: .* default/web; .* 300"):
         rejecting(tmp_path, 86_400)
     (message,) = caplog.messages

@@ -9,8 +9,8 @@ from gxsim.analysis.fit.placement.place import place_case
 from gxsim.analysis.inputs import rollout
 from gxsim.analysis.inputs.case import resolve_case
 from gxsim.kube.state.columns import DETAIL_COLUMNS, POD_COLUMNS
-from gxsim.simulation.bootstrap import failing_revisions as failing
 from gxsim.simulation.bootstrap import initial_state as start
+from gxsim.simulation.bootstrap import snapshot as restored
 from tests.support.paths import TESTS
 
 RECORDED = TESTS / "truth" / "snapshot"
@@ -34,7 +34,7 @@ def contents(state):
 def test_pods_that_just_run_start_at_once_as_they_do_one_by_one(snapshot, monkeypatch, name):
     case = resolve_case(RECORDED / name if name else snapshot)
     at_once = contents(place_case(case).state)
-    for module in (start, failing):
+    for module in (start, restored):
         monkeypatch.setattr(module, "is_plain_running", lambda pod: False)
     assert at_once == contents(place_case(case).state)
 

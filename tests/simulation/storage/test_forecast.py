@@ -20,7 +20,7 @@ from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.pod import Container
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.storage import Backup, Growth, HostGrowth, Series, StorageStatement
-from gxsim.simulation.storage import growth_curves, growth_paths
+from gxsim.simulation.storage import growth_paths
 from gxsim.simulation.storage.byte_format import format_byte_range, format_bytes_like, format_decimal_bytes, format_size
 from gxsim.simulation.storage.forecast import (
     Forecast,
@@ -485,7 +485,7 @@ def test_copies_that_many_rows_share_are_worked_out_once(trend, curves) -> None:
     weights = np.arange(1.0, 10.0)[:, None] * [1, 2, 3, 0] + [0, 0, 0, 1]
     planned = dataclasses.replace(planned, rows=planned.rows[:1] * 9, weights=weights)
     alone = [forecast_plan(planned.select_rows([row]), 100, 100) for row in range(9)]
-    with patch.object(growth_curves, "backup_sizes", wraps=backup_sizes) as computed:
+    with patch.object(growth_paths, "backup_sizes", wraps=backup_sizes) as computed:
         found = forecast_plan(planned, 100, 100)
     assert sum(len(call.args[0]) for call in computed.call_args_list) == curves
     assert np.array_equal(found.levels_bytes, np.concatenate([each.levels_bytes for each in alone]))

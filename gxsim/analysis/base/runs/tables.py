@@ -12,7 +12,7 @@ from gxsim.loader.case import Case
 from gxsim.model.base.table import SOONEST_S, Table
 from gxsim.simulation.dependencies.endpoints import ServiceSeries, service_series
 from gxsim.simulation.dependencies.health import Health
-from gxsim.simulation.results.health import failing_table, health_table
+from gxsim.simulation.results.health import failing_table, health_table, uptime_table
 from gxsim.simulation.results.lags import lag_table, projection_table
 from gxsim.simulation.results.nodes import NodeLoad, documented_load_table, node_load, node_table
 from gxsim.simulation.results.pod_reasons import PodReasons
@@ -22,7 +22,6 @@ from gxsim.simulation.results.recovery_order import returns_table
 from gxsim.simulation.results.scalings import scaling_table
 from gxsim.simulation.results.services import service_interval_table, service_table
 from gxsim.simulation.results.unrecovered import unrecovered_table
-from gxsim.simulation.results.uptime import uptime_table
 from gxsim.simulation.results.workloads import SKEWS, NodeLossRow, SkewRow, node_failure_table, workload_table
 lazy from gxsim.simulation.results.cron_jobs import job_tables
 lazy from gxsim.simulation.results.degradations import degradation_table

@@ -30,11 +30,11 @@ from gxsim.simulation.dependencies.graph import CHANNEL, ENTRY, PATH, SERVICE, V
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import Outage, OutageKind
 from gxsim.simulation.reasons import Cause, Reason, ReasonCode
+from gxsim.simulation.results.health import services_without_pods
 from gxsim.simulation.results.jobs import JOBS
 from gxsim.simulation.results.services import SERVICES, connection_error_table
 from gxsim.simulation.results.unrecovered import UNRECOVERED
-from gxsim.simulation.results.uptime import services_without_pods
-from gxsim.simulation.results.workloads import summarize_ready_pods
+from gxsim.simulation.results.workloads import find_uninterrupted_workloads
 from gxsim.util.grouping import group_by
 lazy from gxsim.analysis.questions.scenario.channel_impacts import find_write_impacts
 lazy from gxsim.analysis.questions.scenario.traffic_problems import all_users
@@ -141,8 +141,7 @@ class _OutageImpacts:
         if not down:
             return down
         members = {name: pods for name, pods in workloads_without_service(self.result.state).items() if name in down}
-        summaries = summarize_ready_pods(self.result.timeline, members)
-        return {pods.workload for pods in summaries if pods.at_start and not pods.none_s}
+        return find_uninterrupted_workloads(self.result.timeline, members)
 
     def _is_preexisting(self, outage: Outage) -> bool:
         """Return True if *outage* is known not to result from a fault. Without faults, only a start-up is excused."""

@@ -30,7 +30,7 @@ from gxsim.model.spec.expectation import MEASURES, Expectation
 from gxsim.model.spec.scenario import Scenario
 from gxsim.simulation.dependencies.build import get_graph
 from gxsim.simulation.dependencies.graph import SERVICE
-from gxsim.simulation.results.uptime import UPTIME
+from gxsim.simulation.results.health import UPTIME
 from gxsim.util.units import listed
 lazy from gxsim.traffic.results.tables import PATHS, PathRow
 

@@ -49,6 +49,7 @@ from gxsim.model.base.notes import LEFT_OUT, Gap
 from gxsim.model.base.table import Table
 from gxsim.simulation.dependencies.graph import SERVICE
 from gxsim.simulation.results.events import event_flags
+from gxsim.simulation.results.health import UPTIME, services_without_pods
 from gxsim.simulation.results.ranges import (
     EXPECTATION,
     FLAGS,
@@ -65,7 +66,6 @@ from gxsim.simulation.results.ranges import (
     flag_metric,
 )
 from gxsim.simulation.results.services import SERVICES
-from gxsim.simulation.results.uptime import UPTIME, services_without_pods
 from gxsim.simulation.results.workloads import WORKLOADS
 from gxsim.traffic.results.request_ranges import path_metrics
 from gxsim.util.progress import SIMULATE, step

@@ -91,9 +91,6 @@ class IncidentContext:
             self._services[kind, names] = self.services_for_pods(np.array(rows, np.int64))
         return self._services[kind, names]
 
-    def node_name(self, node: int) -> str:
-        return self.state.node_name(node)
-
     def node_names(self, nodes: Iterable[int]) -> list[str]:
         """Return the distinct names of the node rows *nodes*, in order, skipping PENDING."""
         return [self.state.nodes[node].name for node in dict.fromkeys(int(node) for node in nodes) if node != PENDING]
@@ -101,7 +98,7 @@ class IncidentContext:
     def objects(self, events: PodEvents, detail: str = "") -> tuple[AffectedObject, ...]:
         """Return an affected object for each pod in *events*, with its node."""
         pairs = zip(events.pods.tolist(), events.nodes.tolist(), strict=True)
-        return tuple(("Pod", self.state.pod_key(pod), self.node_name(node), detail) for pod, node in pairs)
+        return tuple(("Pod", self.state.pod_key(pod), self.state.node_name(node), detail) for pod, node in pairs)
 
     def describe_pods(self, pods: NDArray, noun: str = "pod") -> str:
         """Describe *pods*, as in ``pod shop/web-1``, ``3 pods of shop/web`` or ``19 pods``."""

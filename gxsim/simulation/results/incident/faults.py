@@ -6,7 +6,7 @@ import numpy as np
 
 from gxsim.kube.state import ENDPOINT_READY, NO_ENDPOINT, pod_workload_kind
 from gxsim.kube.state.degradation import BANDWIDTH, CLOCK_SKEW, CPU_STRESS, LOSS, Degradation
-from gxsim.kube.state.timeline import FaultEvent, Timeline
+from gxsim.kube.state.timeline import Timeline
 from gxsim.kube.state.volume_nodes import volume_nodes
 from gxsim.model.spec.fault import FaultEffect
 from gxsim.simulation.results.incident.context import (
@@ -20,15 +20,14 @@ from gxsim.simulation.results.incident.context import (
     burst_span,
     split_into_bursts,
 )
+from gxsim.util.grouping import group_by
 from gxsim.util.kernels.intervals import at
 from gxsim.util.units import counted, human_bytes, human_duration, listed
 
 
 def fault_entries(context: IncidentContext) -> Iterator[IncidentEntry]:
     """Yield an entry for each start or end of a fault, with the pods and volumes that it takes down."""
-    simultaneous: dict[tuple[float, str, bool], list[FaultEvent]] = {}
-    for event in context.timeline.fault_events:
-        simultaneous.setdefault((event.time_s, event.action + event.phrase, event.begins), []).append(event)
+    simultaneous = group_by(context.timeline.fault_events, lambda e: (e.time_s, e.action + e.phrase, e.begins))
     amounts = {
         (degradation.fault, degradation.begin_s): _format_amount(degradation)
         for degradation in context.timeline.degradations

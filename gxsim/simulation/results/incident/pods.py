@@ -138,7 +138,7 @@ def _deletion_reasons(context: IncidentContext, deleted: PodEvents) -> list[str]
     reasons = []
     for time_s, pod, node in pods:
         reason = events.get((time_s, context.state.pod_key(pod)), "")
-        drained = reason == EVICTED and context.node_name(node) in draining_nodes(context.timeline, time_s)
+        drained = reason == EVICTED and context.state.node_name(node) in draining_nodes(context.timeline, time_s)
         reasons.append(DRAINED if drained else reason)
     return reasons
 
@@ -181,8 +181,8 @@ def _describe_placement(context: IncidentContext, nodes: NDArray) -> str:
     """Describe the distribution over *nodes*, as in ``6 on srv1 and 4 on srv2``, or ``on srv1`` for one pod."""
     counts = Counter(int(node) for node in nodes if node != PENDING)
     if counts.total() == 1:
-        return f"on {context.node_name(next(iter(counts)))}"
-    return listed([f"{count} on {context.node_name(node)}" for node, count in counts.most_common()])
+        return f"on {context.state.node_name(next(iter(counts)))}"
+    return listed([f"{count} on {context.state.node_name(node)}" for node, count in counts.most_common()])
 
 
 def _ready_entries(context: IncidentContext) -> Iterator[IncidentEntry]:

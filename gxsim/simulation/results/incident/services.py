@@ -73,7 +73,7 @@ def _entry(key: tuple[int, int], burst: Sequence[ServiceTransition], names: Sequ
     who = affected[0] if is_single else f"{counted(len(affected), 'Service')} ({listed(affected, MAX_LISTED_NAMES)})"
     spent = human_duration(max(time_s - since_s for time_s, _, since_s in burst))
     first_s, last_s = burst[0][0], burst[-1][0]
-    sentence = text.format(who=who, have="has" if is_single else "have", be="is" if is_single else "are", spent=spent)
+    sentence = text.format(who=who, have="has" if is_single else "have", spent=spent)
     return IncidentEntry(
         first_s,
         SERVICE,

@@ -19,6 +19,7 @@ from gxsim.simulation.results.incident.pods import pod_entries
 from gxsim.simulation.results.incident.services import FAILING, WORKING_AGAIN, dependency_entries, service_entries
 from gxsim.simulation.results.quorum import QuorumSeries
 from gxsim.simulation.results.unrecovered import UnrecoveredRow
+from gxsim.util.grouping import group_by
 from gxsim.util.units import counted, human_duration, listed
 
 # The order of entry types at the same time.
@@ -127,10 +128,8 @@ def _final_entries(
 ) -> list[IncidentEntry]:
     """Return the final entries: unrecovered pods by cause, blocked drains, and Services that are still down."""
     horizon_s = context.timeline.horizon_s
-    rows = unrecovered.records()
     entries = []
-    for cause in dict.fromkeys(row.cause for row in rows):
-        same_cause = [row for row in rows if row.cause == cause]
+    for cause, same_cause in group_by(unrecovered.records(), lambda row: row.cause).items():
         pods = sum(row.pods for row in same_cause)
         names = [row.pod_key if row.pod else row.workload for row in same_cause]
         workloads = list(dict.fromkeys(row.workload for row in same_cause))

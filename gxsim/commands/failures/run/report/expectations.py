@@ -8,9 +8,9 @@ from gxsim.analysis.questions.scenario.result import Result
 from gxsim.report.common.ranges import span
 from gxsim.report.text.formatting import counted, duration, listed
 from gxsim.report.text.grid import Cell, Grid, Heading, row
+from gxsim.simulation.results.health import services_without_pods
 from gxsim.simulation.results.jobs import describe_assumed_run_times
 from gxsim.simulation.results.ranges import EXPECTATION, index_ranges
-from gxsim.simulation.results.uptime import services_without_pods
 
 SERVICE_MEASURES = ("unavailable", "no_endpoint")
 MAX_NAMES = 2

@@ -37,9 +37,9 @@ from gxsim.model.k8s.cluster import Workload
 from gxsim.model.spec.model import FailureRate
 from gxsim.simulation.dependencies.graph import SERVICE
 from gxsim.simulation.results.events import EVENTS
+from gxsim.simulation.results.health import UPTIME, UptimeRow
 from gxsim.simulation.results.pods import PODS, PodFateRow
 from gxsim.simulation.results.services import SERVICES
-from gxsim.simulation.results.uptime import UPTIME, UptimeRow
 from gxsim.simulation.results.workloads import NODE_LOSSES
 from gxsim.simulation.storage.growth_drivers import DAY_S, MONTH_DAYS
 from gxsim.util.units import counted, human_duration, listed
