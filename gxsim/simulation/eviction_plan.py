@@ -1,18 +1,17 @@
 """Simulate an operator who evicts pods one at a time and checks that each replacement lands on its target node."""
 
-from collections.abc import Callable, Generator, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 import numpy as np
 
 from gxsim.kube.controllers.disruption.eviction import TOO_MANY_REQUESTS
 from gxsim.kube.state import PENDING, pod_top_owner
 from gxsim.simulation.simulator import Simulation
+from gxsim.simulation.upgrade import POLL_INTERVAL_S, Process
 
-POLL_INTERVAL_S = 1.0  # the polling interval of waitForDelete in kubectl pkg/drain/drain.go
 TIMEOUT_S = 900.0  # assumed for each wait, on top of the pod's grace period
-Process = Generator[Any, Any, Any]
 
 
 class PlannedMove(NamedTuple):

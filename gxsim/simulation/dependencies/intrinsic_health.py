@@ -44,7 +44,7 @@ from gxsim.simulation.dependencies.graph import (
     group_vertex,
     service_vertex,
 )
-from gxsim.simulation.dependencies.meshes import find_uninjected_pods
+from gxsim.simulation.dependencies.infrastructure import find_uninjected_pods
 from gxsim.simulation.dependencies.name_servers import find_name_servers
 from gxsim.simulation.dependencies.operators import lock_state, server_recovery_state
 from gxsim.simulation.dependencies.policy_denials import PolicyDenials

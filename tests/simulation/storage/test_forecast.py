@@ -22,6 +22,7 @@ from gxsim.model.spec.model import Model
 from gxsim.model.spec.storage import Backup, Growth, HostGrowth, Series, StorageStatement
 from gxsim.simulation.storage import growth_paths
 from gxsim.simulation.storage.byte_format import format_byte_range, format_bytes_like, format_decimal_bytes, format_size
+from gxsim.simulation.storage.estimates import check_statements
 from gxsim.simulation.storage.forecast import (
     Forecast,
     estimate_moves,
@@ -39,7 +40,6 @@ from gxsim.simulation.storage.growth_drivers import (
     traffic_growths,
 )
 from gxsim.simulation.storage.plan import PlanScope, StoragePlan, StorageRow, build_storage_plan
-from gxsim.simulation.storage.statements import check_statements
 from gxsim.simulation.storage.volume_locations import find_volume_locations
 from gxsim.util.kernels.growth import accumulate_growth, backup_sizes, oldest_kept
 from gxsim.util.rng import Streams

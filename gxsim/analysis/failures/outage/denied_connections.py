@@ -12,7 +12,6 @@ from gxsim.model.base.table import Table
 from gxsim.model.prometheus.prometheus import MonitoringSetup
 from gxsim.model.spec.model import Model
 from gxsim.monitoring.config.monitoring_programs import ALERTMANAGER_SIGNATURE, PROMETHEUS_SIGNATURE, find_programs
-from gxsim.simulation.dependencies.denied_calls import find_denied_calls
 from gxsim.simulation.dependencies.graph import FROM_CHANNELS, FROM_PATHS, GROUP, PATH, Dependency
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.policy_denials import DeniedConnection, find_denied_connections
@@ -26,6 +25,7 @@ from gxsim.simulation.results.denied_connections import (
     SCRAPE,
     DeniedConnectionRow,
     denied_connection_table,
+    find_denied_calls,
 )
 from gxsim.util.sharing import SharedResults
 lazy from gxsim.fabric.links import channel_links

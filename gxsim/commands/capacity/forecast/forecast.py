@@ -46,6 +46,7 @@ from gxsim.simulation.storage.assumptions import (
     uncounted_data_caveats,
     workloads_without_store,
 )
+from gxsim.simulation.storage.estimates import check_statements
 from gxsim.simulation.storage.etcd_quota import unread_quota_notes
 from gxsim.simulation.storage.failing_services import find_full_disk_outages
 from gxsim.simulation.storage.forecast import (
@@ -62,7 +63,6 @@ from gxsim.simulation.storage.rpo_rto import (
     find_double_disk_failures,
     repair_notes,
 )
-from gxsim.simulation.storage.statements import check_statements
 from gxsim.util.rng import Streams
 
 

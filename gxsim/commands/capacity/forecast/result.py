@@ -24,6 +24,7 @@ from gxsim.loader.case import Case
 from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.simulation.dependencies.propagation import FAILS, MAY_FAIL, STATES
 from gxsim.simulation.storage.assumptions import AssumedGrowth
+from gxsim.simulation.storage.estimates import StatementCheck
 from gxsim.simulation.storage.failing_services import FullDiskOutage
 from gxsim.simulation.storage.forecast import (
     FULL,
@@ -39,7 +40,6 @@ from gxsim.simulation.storage.growth_drivers import MEASURED_DATA, MONTH_DAYS, T
 from gxsim.simulation.storage.plan import StorageRow
 from gxsim.simulation.storage.retention import ShorterRetention
 from gxsim.simulation.storage.rpo_rto import DoubleDiskFailure, Exposure
-from gxsim.simulation.storage.statements import StatementCheck
 
 QUANTILE_NAMES = tuple(f"p{100 * quantile:.0f}" for quantile in QUANTILES)
 MinDowntime = Annotated[float | None, "Minimum downtime of the pod"]

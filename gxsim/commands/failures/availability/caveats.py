@@ -23,7 +23,7 @@ from gxsim.kube.state.volume_nodes import disk_nodes
 from gxsim.loader.objects.ingress_annotations import EXTERNAL_CALL_NAMES
 from gxsim.model.spec.dependencies import ALIVE, ANSWER
 from gxsim.simulation.dependencies.graph import ENTRY, EXTERNAL, GROUP, SERVICE, Vertex, service_vertex
-from gxsim.simulation.dependencies.nfs_servers import find_server_in_cluster, nfs_hosts
+from gxsim.simulation.dependencies.infrastructure import find_server_in_cluster, nfs_hosts
 from gxsim.simulation.dependencies.proxies import EXPOSED
 from gxsim.util.units import counted, human_duration, listed
 

@@ -16,7 +16,7 @@ from gxsim.commands.studies.audit.registry import MEASURES
 from gxsim.commands.studies.audit.subject import AuditSubject
 from gxsim.errors import ScenarioError
 from gxsim.model.base.table import Row
-from gxsim.simulation.storage.statements import ROUNDING_TOLERANCE
+from gxsim.simulation.storage.estimates import ROUNDING_TOLERANCE
 
 CONTRADICTED, DEPENDS, HOLDS = VERDICTS = ("contradicted", "depends", "holds")  # worst first
 STATED_AMOUNT_TOLERANCE = 0.01  # relative tolerance of a stated amount without "about"; chosen

@@ -15,6 +15,7 @@ from gxsim.model.base.notes import UNKNOWN
 from gxsim.report.text.formatting import approximate_duration, approximate_range, listed
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, heading, headings, row
 from gxsim.simulation.storage.byte_format import format_byte_range, format_bytes_like, format_decimal_bytes, format_size
+from gxsim.simulation.storage.estimates import StatementCheck
 from gxsim.simulation.storage.forecast import (
     ALERT_SHARE,
     COPY_RATE_BYTES,
@@ -27,7 +28,6 @@ from gxsim.simulation.storage.forecast import (
 )
 from gxsim.simulation.storage.growth_drivers import DAY_S, TrafficGrowth
 from gxsim.simulation.storage.rpo_rto import STORAGE_FAILURES, WHICH_PAIRS, DoubleDiskFailure, Exposure
-from gxsim.simulation.storage.statements import StatementCheck
 
 TOTALS = ("node", "cluster", "away")  # kinds of rows that add up others
 VERDICT_TONES: dict[str, Tone] = {"contradicted": "bad", "depends": "warn", "holds": "good"}  # worst first
