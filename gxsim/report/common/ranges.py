@@ -12,7 +12,7 @@ from gxsim.report.text.formatting import duration, format_availability, listed
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.simulation.dependencies.graph import CHANNEL, CONTROL_PLANE, GROUP, PATH, SERVICE
 from gxsim.simulation.results import ranges as metrics
-from gxsim.simulation.results.health import KINDS, UPTIME, UptimeRow
+from gxsim.simulation.results.health import UPTIME, UPTIME_KINDS, UptimeRow
 from gxsim.simulation.results.ranges import RangeRow
 
 FORMATS: Mapping[str, Callable[[float], str]] = {"duration": duration, "percent": "{:.1f}%".format}
@@ -132,7 +132,7 @@ def uptime_grid(result: Result) -> Grid:
     failing = [item for item in UPTIME.read(result.tables) if lowest(item) < 100]
     failing = [item for item in failing if item.available_percent or item.available_high_percent]
     groups = defaultdict[tuple[str, ...], list[UptimeRow]](list)
-    for item in sorted(failing, key=lambda item: (KINDS.index(item.kind), lowest(item))):
+    for item in sorted(failing, key=lambda item: (UPTIME_KINDS.index(item.kind), lowest(item))):
         cells = [format_uptime(item.available_percent)]
         cells += [duration(item.failing_s or None), str(item.outages), duration(item.longest_s or None)]
         if result.runs > 1:

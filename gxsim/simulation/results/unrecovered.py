@@ -78,11 +78,11 @@ def unrecovered_table(
         for row in failed
         if row.outcome in NOT_RECOVERED and (row.workload, row.successor or row.pod) not in named
     )
-    for row in replicas:
-        key = row.workload, row.pod
-        were_up = int(key in down_since_s) if row.pod else unreplaced[row.workload]
-        since_s, never_up = down_since_s.get(key, row.since_s), max(0, row.never_up - were_up)
-        rows.append(structs.replace(row, since_s=since_s, never_up=never_up))
+    for replica in replicas:
+        key = replica.workload, replica.pod
+        were_up = int(key in down_since_s) if replica.pod else unreplaced[replica.workload]
+        since_s, never_up = down_since_s.get(key, replica.since_s), max(0, replica.never_up - were_up)
+        rows.append(structs.replace(replica, since_s=since_s, never_up=never_up))
     rows.sort(key=lambda row: (order.index(row.cause), row.workload, row.pod))
     return UNRECOVERED.build(rows)
 
