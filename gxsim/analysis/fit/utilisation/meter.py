@@ -127,7 +127,7 @@ class LoadMeter:
             self.cpu = CpuModel(self.state, demand, self.model.host_usage)
         if self._has_node_memory:
             follows = np.array([entry.follows_load for entry in demand.entries], bool)
-            self._node_memory = NodeMemory(self.cpu, self.model, self.memory_growths, follows)
+            self._node_memory = NodeMemoryLimits(self.cpu, self.model, self.memory_growths, follows)
 
     # ---- what is known
 
@@ -320,7 +320,7 @@ def measure_containers(
         yield reading if count else LimitReading()
 
 
-class NodeMemory:
+class NodeMemoryLimits:
     """The memory of the nodes, with one limit for each workload of *cpu*. Pods of unknown usage count as 0.
 
     Each node is charged to the pod that exceeds its request most, among the workloads that *follow* the load.
