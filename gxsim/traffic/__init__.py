@@ -1,8 +1,8 @@
 """Simulate user requests over the Timeline of a run. Start with ``run``.
 
 ``topology`` works out where requests can go and when. ``vectorized`` and ``loop`` are the two engines that simulate
-them, and ``results`` turns the counts into tables. ``capacity``, ``holding_times``,
-``offered_load`` and ``denied_paths`` are analytic.
+them, and ``results`` turns the counts into tables. ``capacity``, ``holding_times`` and
+``denied_paths`` are analytic.
 
 The package uses these terms:
 

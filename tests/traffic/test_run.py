@@ -30,12 +30,10 @@ from gxsim.traffic.topology.link_faults import LinkFaults
 from gxsim.traffic.topology.routes import plan_traffic
 from gxsim.traffic.vectorized.arrivals import RequestSource
 from gxsim.traffic.vectorized.batches import OpenVisits, RequestBatch
-from gxsim.traffic.vectorized.entry import RequestIntake
-from gxsim.traffic.vectorized.flow import VectorizedEngine
+from gxsim.traffic.vectorized.flow import RequestIntake, VectorizedEngine
 from gxsim.traffic.vectorized.network_delays import NetworkDelays
-from gxsim.traffic.vectorized.stages import build_stop_state
+from gxsim.traffic.vectorized.stages import build_stop_state, serve
 from gxsim.traffic.vectorized.tally import ANSWERED, CAUSES, EDGE_DOWN, FULL, RATE_LIMITED, VISITS, RequestCounts
-from gxsim.traffic.vectorized.visits import serve
 from gxsim.util.kernels.histogram import BINS, bin_indices, quantile
 from gxsim.util.kernels.keyed import draw_salt, uniforms
 from gxsim.util.rng import Streams

@@ -1,6 +1,6 @@
 """Apply a manifest to a live object, ignoring semantically equal fields, and validate the resulting update."""
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import Any
 
@@ -8,9 +8,10 @@ from gxsim.kube.apiserver.defaulting import default_fields
 from gxsim.kube.apiserver.field_errors import FieldError
 from gxsim.kube.apiserver.merge import last_applied, three_way_merge
 from gxsim.kube.apiserver.schema import pointers, structs
-from gxsim.kube.apiserver.service_types import drop_type_dependent_fields
 from gxsim.kube.apiserver.validation.updates import update_violations
 from gxsim.util.units import read_quantity
+
+Object = dict[str, Any]
 
 
 def normalize_for_comparison(value: Any, kind: str, *, spelled: bool = False) -> Any:
@@ -44,8 +45,6 @@ def _normalize_fields(value: Mapping[str, Any], struct: str, *, spelled: bool) -
             fields[name] = part
     return fields
 
-
-Object = dict[str, Any]
 
 # These controllers compare revisions byte by byte, so 128Mi differs from 134217728 (EqualRevision in kubernetes
 # pkg/controller/history/controller_history.go, Match in pkg/controller/daemon/update.go). Deployments compare amounts.
@@ -93,3 +92,50 @@ def _keep_equivalent_fields(before: Object, after: Object, struct: str, *, spell
         elif name in after:
             result[name] = after[name]
     return result
+
+
+def _needs_cluster_ip(spec: Mapping[str, Any]) -> bool:
+    return spec.get("type") != "ExternalName"
+
+
+def _has_node_ports(spec: Mapping[str, Any]) -> bool:
+    return spec.get("type") in ("NodePort", "LoadBalancer")
+
+
+def _is_externally_accessible(spec: Mapping[str, Any]) -> bool:
+    return _has_node_ports(spec) or (_needs_cluster_ip(spec) and bool(spec.get("externalIPs")))
+
+
+def _is_load_balancer(spec: Mapping[str, Any]) -> bool:
+    return spec.get("type") == "LoadBalancer"
+
+
+def _has_health_port(spec: Mapping[str, Any]) -> bool:
+    """Return True if a Service with this *spec* needs a ``healthCheckNodePort``."""
+    return _is_load_balancer(spec) and spec.get("externalTrafficPolicy") == "Local"
+
+
+TYPE_DEPENDENT_FIELDS: Mapping[str, Callable[[Mapping[str, Any]], bool]] = {
+    **dict.fromkeys(("clusterIP", "clusterIPs", "ipFamilies", "ipFamilyPolicy"), _needs_cluster_ip),
+    "externalTrafficPolicy": _is_externally_accessible,
+    "allocateLoadBalancerNodePorts": _is_load_balancer,
+    "loadBalancerClass": _is_load_balancer,
+    "healthCheckNodePort": _has_health_port,
+}
+
+
+def drop_type_dependent_fields(before: Object, after: Object) -> Object:
+    """Return the Service *after* without the unchanged fields that only its old type in *before* used.
+
+    See dropTypeDependentFields in kubernetes pkg/registry/core/service/strategy.go.
+    """
+    old, new = before.get("spec") or {}, after.get("spec") or {}
+    obsolete = {name for name, is_needed in TYPE_DEPENDENT_FIELDS.items() if is_needed(old) and not is_needed(new)}
+    spec = {name: value for name, value in new.items() if name not in obsolete or value != old.get(name)}
+    if _has_node_ports(old) and not _has_node_ports(new) and _node_ports(old) >= _node_ports(new):
+        spec["ports"] = [{name: value for name, value in port.items() if name != "nodePort"} for port in spec["ports"]]
+    return {**after, "spec": spec}
+
+
+def _node_ports(spec: Mapping[str, Any]) -> set[int]:
+    return {port["nodePort"] for port in spec.get("ports") or () if port.get("nodePort")}

@@ -1,4 +1,9 @@
-"""The controller of all node pools: it launches nodes for Pending pods, and replaces failed and interrupted ones."""
+"""The controller of all node pools: it launches nodes for Pending pods, and replaces failed and interrupted ones.
+
+An Auto Scaling group launches instances in other zones while one is down, and redistributes them evenly when it is back
+(EC2 Auto Scaling user guide, "Suspend and resume a process", AZRebalance). Here the nodes that return stand for the new
+instances in that zone, and their replacements leave.
+"""
 
 import math
 from collections.abc import Sequence
@@ -12,7 +17,6 @@ from gxsim.kube.kubelet.kubelet import Kubelet
 from gxsim.kube.node_pools.capacity import PoolUsage
 from gxsim.kube.node_pools.disruption import pods_to_move
 from gxsim.kube.node_pools.instances import terminate_instance
-from gxsim.kube.node_pools.rebalancing import REBALANCE_DRAIN_S, take_back_returned_nodes
 from gxsim.kube.node_pools.repair import give_up_node, launch_replacement, repair_time_s
 from gxsim.kube.node_pools.scale_up import can_trigger_scale_up, is_running, plan_scale_up, record_launch
 from gxsim.kube.scheduler import SchedulerProfile
@@ -46,6 +50,8 @@ STATIC_CONSTRAINTS = frozenset({Constraint.TAINT, *NODE_AFFINITY_CONSTRAINTS})
 # Mismatches that last as long as the pod keeps its volumes.
 VOLUME_CONSTRAINTS = frozenset({Constraint.VOLUME_NODE_AFFINITY, Constraint.VOLUME_ZONE})
 TERMINATION_HANDLER = "node-termination-handler"  # in the name of AWS's workload that drains interrupted nodes
+# EKS drains such a node, and terminates it after this time whatever PDBs say (EKS user guide, "Managed node groups").
+REBALANCE_DRAIN_S = 900.0
 
 
 class NodePoolController:
@@ -326,3 +332,34 @@ def _awaits_replacement(state: ClusterState, pod: int) -> bool:
     """
     owner = int(state.pod_owner[pod])
     return owner != NO_OWNER and (not state.pod_terminating[pod] or state.owners[owner].kind == "StatefulSet")
+
+
+def take_back_returned_nodes(state: ClusterState) -> list[int]:
+    """Count the replaced nodes that are Ready again towards their groups, and return the nodes that are now surplus.
+
+    A replacement that has not joined yet is cancelled.
+    """
+    activity, surplus = state.records.get_or_create(PoolActivity), []
+    is_healthy = state.node_exists & (state.node_down == 0) & (state.node_ready == READY)
+    for node in sorted(activity.out_of_reach.intersection(np.flatnonzero(is_healthy).tolist())):
+        activity.out_of_reach.discard(node)
+        if node in activity.terminated or node not in activity.replaced:
+            continue
+        activity.replaced.discard(node)
+        if (replacement := _release_replacement(state, activity, node)) is not None:
+            surplus.append(replacement)
+    return surplus
+
+
+def _release_replacement(state: ClusterState, activity: PoolActivity, node: int) -> int | None:
+    """Take the node that stands in for *node* out of its group, and return it. It may replace an earlier stand-in."""
+    while not any(launch.replaces == node for launch in activity.starting):
+        names = [launch.node.name for launch in activity.joined if launch.replaces == node]
+        if not names or names[-1] not in state.node_index:
+            return None
+        node = state.node_index[names[-1]]
+        if node not in activity.replaced:
+            activity.replaced.add(node)
+            return node if state.node_exists[node] and node not in activity.terminated else None
+    activity.starting = [launch for launch in activity.starting if launch.replaces != node]
+    return None

@@ -1,7 +1,7 @@
 """Find the catalogue entry of an image or of a pod template."""
 
 import re
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from fnmatch import fnmatchcase
 from functools import cache, lru_cache
@@ -12,7 +12,7 @@ from gxsim.model.catalogue.controllers import CONTROLLERS
 from gxsim.model.catalogue.datastores import DATASTORES, VENDOR_AFFIXES
 from gxsim.model.catalogue.infrastructure import INFRASTRUCTURE
 from gxsim.model.catalogue.software import Category, Scaling, SecondReplica, Software
-from gxsim.model.catalogue.store_guess import StoreGuess, guess_store_in
+from gxsim.model.catalogue.store_signs import STORE_SIGNS, StoreSigns
 from gxsim.model.catalogue.withdrawn_remedies import STILL_PUBLISHED_IMAGES, WITHDRAWN_IMAGES
 from gxsim.model.k8s.cluster import Workload
 from gxsim.model.k8s.pod import Container, PodTemplate
@@ -22,6 +22,9 @@ CATALOGUE: tuple[Software, ...] = (*DATASTORES, *INFRASTRUCTURE, *CONTROLLERS)
 PROXY_NAME = re.compile("proxy|bouncer|pool|router|exporter")  # these use the port of a datastore without being one
 CONFIGURATION_VOLUMES = frozenset({"configMap", "secret", "projected", "downwardAPI"})
 CHART_VERSION = re.compile(r"-v?\d+\.\d.*")
+# Applications pick a port near 9090 for these, which may happen to be that of Kafka.
+OTHER_PROTOCOL = re.compile("metric|prom|monitor|telemetry|health|debug|grpc")
+NO_SIGNS = StoreSigns()
 
 
 class ImageMatch(NamedTuple):
@@ -218,3 +221,54 @@ def _index() -> tuple[dict[str, list[ImageMatch]], list[tuple[str, ImageMatch]]]
         else:
             by_name.setdefault(name, []).append(match)
     return by_name, wildcards
+
+
+class StoreGuess(NamedTuple):
+    """A datastore, and the *sign* that suggests it, such as ``port 9092``."""
+
+    store: Software
+    sign: str
+
+
+def guess_store_in(
+    container: Mapping[str, Any], other_ports: Iterable[int] = (), *, has_volume: bool = True, chart: str = ""
+) -> StoreGuess | None:
+    """Return the datastore that the manifest of *container* suggests. It also listens on *other_ports*.
+
+    Unless its pod *has_volume* for data, a port alone suggests none: proxies and web servers use the same numbers.
+    The name of its container, image or Helm *chart* then has to agree.
+    """
+    ports = {*other_ports, *_list_ports(container)}
+    variables = {variable.get("name") for variable in container.get("env") or ()}
+    # Only the first word is a program. Later ones may be host names, such as redis-server.
+    words = [*(container.get("command") or ()), *(container.get("args") or ())]
+    program = str(words[0]).rpartition("/")[2] if words else ""
+    name_words = set(re.findall("[a-z0-9]+", f"{container.get('name')} {container.get('image')} {chart}".lower()))
+    for store in DATASTORES:
+        signs = STORE_SIGNS.get(store.name, NO_SIGNS)
+        is_hinted = not (name_words.isdisjoint(store.images) and variables.isdisjoint(signs.shared_variables))
+        store_ports = [store.client_port] if store.client_port else []
+        store_ports += signs.ports
+        if is_hinted:
+            store_ports += signs.shared_ports
+        elif not has_volume:
+            store_ports = []
+        sign = _find_sign(store_ports, ports, "port ") or _find_sign(signs.variables, variables)
+        sign = sign or _find_sign(signs.programs, [program])
+        if sign:
+            return StoreGuess(store, sign)
+    return None
+
+
+def _list_ports(container: Mapping[str, Any]) -> Iterator[int]:
+    """Yield the declared ports, except those whose name shows that they serve no data."""
+    for port in container.get("ports") or ():
+        if not OTHER_PROTOCOL.search(str(port.get("name") or "")):
+            yield port.get("containerPort")
+
+
+def _find_sign(signs: Iterable[int | str], present: Collection[object], label: str = "") -> str:
+    for sign in signs:
+        if sign in present:
+            return f"{label}{sign}"
+    return ""

@@ -1,22 +1,25 @@
 """Hold the changing state of each stop: pick endpoints for callers, and serve the queues of its pods."""
 
 from dataclasses import dataclass, field
+from fnmatch import fnmatchcase
 
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.model.spec.request_paths import StationChange
 from gxsim.traffic.topology.endpoints import EMPTY
 from gxsim.traffic.topology.keepalive import PinnedConnections, stop_connections
 from gxsim.traffic.topology.routes import RouteStop, TrafficPlan
-from gxsim.traffic.topology.station_changes import build_disrupted_queue
 from gxsim.traffic.vectorized.batches import RequestBatch
+from gxsim.traffic.vectorized.tally import FULL, LOST, RequestCounts
 from gxsim.util.kernels.balancing import pick_random, pick_round_robin
-from gxsim.util.kernels.disruption import DisruptedStation, make_customers
+from gxsim.util.kernels.disruption import DisruptedStation, StationDisruption, make_customers
 from gxsim.util.kernels.keyed import draw_salt, keyed_service_times, uniforms
 from gxsim.util.kernels.queueing import Loop, bounded_any_order, by_replica, fifo_lanes, idle_servers
 from gxsim.util.rng import Streams
 
 CALL_DRAW = 2  # plus the step: the draw of ``Salts.hit`` that decides whether a call is made
+ROUNDINGS = 4  # floating-point roundings per visit in the sums of the Little's law check
 
 
 @dataclass(frozen=True, slots=True)
@@ -258,3 +261,108 @@ def _serve_fifo(stage: StopState, at_s: NDArray, services: NDArray, replica: NDA
             at_s[visits], services[visits], free[index], station.servers, stage.compiled
         )
     return starts, departures
+
+
+def build_disrupted_queue(
+    stop: RouteStop, replica: int, rng: np.random.Generator, horizon_s: float
+) -> DisruptedStation:
+    """Build the queue of one pod with the pauses, crashes and thread changes that the Model schedules for it.
+
+    *replica* is the pod's index in the Service *stop*, and changes are listed up to *horizon_s*. A pod that starts
+    later has the number of threads that earlier changes set. A periodic change has a random phase for each pod.
+    """
+    replicas = stop.endpoints.replicas
+    begin_s, name = float(replicas.begin_s[replica]), replicas.names[int(replicas.owner[replica])]
+    occurrences: list[tuple[float, StationChange]] = []
+    for change in stop.station.changes:
+        phase = rng.random()  # drawn for every pod, so that narrowing the pattern does not shift other draws
+        if fnmatchcase(name, change.pods):
+            occurrences += [(time_s, change) for time_s in _occurrences_s(change, phase, horizon_s)]
+    servers = initial_servers = stop.station.servers
+    upcoming = []
+    for time_s, change in sorted(occurrences, key=lambda occurrence: occurrence[0]):
+        servers = servers if change.servers is None else change.servers
+        if time_s <= begin_s:
+            initial_servers = servers
+            continue
+        upcoming.append(
+            StationDisruption(
+                time_s=time_s,
+                until_s=time_s + change.duration_s,
+                servers=servers,
+                work=change.work,
+                keeps_queue=change.keeps_queue,
+            )
+        )
+    return DisruptedStation(idle_servers(initial_servers), upcoming)
+
+
+def _occurrences_s(change: StationChange, phase: float, horizon_s: float) -> list[float]:
+    """List the times at which *change* occurs. A periodic one is shifted by the fraction *phase* of its period."""
+    if change.every_s is None:
+        return [change.at_s]
+    return [float(time_s) for time_s in np.arange(change.at_s + phase * change.every_s, horizon_s, change.every_s)]
+
+
+@dataclass(frozen=True, slots=True)
+class Departures:
+    """The finished calls of ``batch``, with their departure times and a mask of the failed ones for each cause."""
+
+    batch: RequestBatch
+    at_s: NDArray
+    failed: dict[int, NDArray]
+
+
+def serve(stage: StopState, until_s: float, tally: RequestCounts) -> list[Departures]:
+    """Serve the calls that reach the Service *stage* before *until_s*. Count and return those that have finished."""
+    due, later = [], []
+    for batch in stage.queues.inbox:
+        now = batch.at_s < until_s
+        if now.all():
+            due.append(batch)
+            continue
+        later.append(batch.where(~now))
+        if now.any():
+            due.append(batch.where(now))
+    stage.queues.inbox = later
+    return _count_departures(stage, serve_batches(stage, due, until_s), tally) if due or stage.queues.in_flight else []
+
+
+def _count_departures(stage: StopState, ended: ServedVisits, tally: RequestCounts) -> list[Departures]:
+    """Count the finished calls *ended* in *tally*, and return them by batch. A call that outlasts its pod is lost."""
+    if not ended.batches:
+        return []
+    at_s, replica = concat_column(ended.batches, "at_s"), concat_column(ended.batches, "replica")
+    starts, departures, services = ended.starts, ended.departures, ended.services
+    ends = stage.stop.endpoints.replicas.end_s[replica]
+    rejected = np.isnan(starts)
+    interrupted = (departures > ends) & ~rejected
+    if rejected.any():
+        starts, departures = np.where(rejected, at_s, starts), np.where(rejected, at_s, departures)
+        services = np.where(rejected, 0.0, services)
+    if interrupted.any():
+        departures = np.maximum(at_s, np.minimum(departures, ends))
+        starts = np.minimum(starts, departures)
+        services = departures - starts
+    lost = interrupted | ended.lost
+    _add_time_in_system(stage, at_s, departures)
+    tally.count_work(stage.number, replica, services, departures)
+    past, finished = 0, []
+    for batch in ended.batches:
+        part = slice(past, past + len(batch.at_s))
+        past = part.stop
+        sums = (batch.at_s - batch.left_s, starts[part] - batch.at_s, services[part])
+        cell = batch.replica * tally.keys + batch.key
+        tally.count_visits(batch.route, batch.step, stage.number, cell, sums)
+        tally.shift_work(stage.number, batch.replica, batch.key, starts[part], departures[part], services[part])
+        finished.append(Departures(batch, departures[part], {LOST: lost[part], FULL: rejected[part]}))
+    return finished
+
+
+def _add_time_in_system(stage: StopState, at_s: NDArray, left_s: NDArray) -> None:
+    """Add the time from *at_s* to *left_s* that calls spent at the Service *stage*, for the Little's law check.
+
+    Its rounding error is tracked too.
+    """
+    stage.queues.present_s += float((left_s - at_s).sum())
+    stage.queues.rounding_s += ROUNDINGS * np.finfo(float).eps * len(left_s) * float(left_s.max(initial=0.0))

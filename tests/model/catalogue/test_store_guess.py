@@ -4,8 +4,7 @@ import pytest
 
 import gxsim
 from gxsim.model.catalogue.datastores import DATASTORES
-from gxsim.model.catalogue.lookup import guess_datastore
-from gxsim.model.catalogue.store_guess import guess_store_in
+from gxsim.model.catalogue.lookup import guess_datastore, guess_store_in
 from gxsim.model.catalogue.store_signs import STORE_SIGNS
 from tests.support import builders as k8s
 

@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from gxsim.traffic.offered_load import offered_loads
+from gxsim.traffic.results.overloads import offered_loads
 from tests.support.cases.call_trees import app, call, plan_shop, station, write_shop
 
 
