@@ -144,10 +144,8 @@ class _OutcomeProbabilities:
             denied, allowed = (shares * calls).sum(axis=1), shares * ~calls
             always_denied = self._denied_after_retries(step, denied, (shares > 0).sum(axis=1))
             shares = allowed * ((1 - always_denied) / (1 - denied).clip(min=ROUNDING) * ~lookups)[:, None]
-            outcomes[:, _outcome_column(step, CALL)], outcomes[:, _outcome_column(step, LOOKUP)] = (
-                always_denied * ~lookups,
-                lookups,
-            )
+            outcomes[:, _outcome_column(step, CALL)] = always_denied * ~lookups
+            outcomes[:, _outcome_column(step, LOOKUP)] = lookups
         outcomes[:, OTHER_FAILURE] = (1 - shares.sum(axis=1) - outcomes.sum(axis=1)).clip(min=0.0)
         return shares, outcomes
 

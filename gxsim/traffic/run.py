@@ -202,8 +202,6 @@ def load_curve(
         until_s = min(baseline_s, REQUESTS_PER_LEVEL / (level * saturation_rate))
         scaled = dataclasses.replace(model, populations=populations)
         traffic = run_traffic(scaled, timeline, Streams(seed), health=health, until_s=until_s, load_factor=factor)
-        is_closed_loop = any(
-            population.users for population in populations
-        )  # closed-loop users send less as latency grows
+        is_closed_loop = any(population.users for population in populations)  # they send less as latency grows
         curve.append((traffic.tally.sent.sum() / until_s if is_closed_loop else rate * factor, traffic))
     return curve

@@ -37,10 +37,8 @@ class Traffic:
 
     def select_routes(self, route_indices: Sequence[int]) -> Traffic:
         """Return a copy restricted to some request paths. Counts by Service or by population still cover all paths."""
-        tally, plan = (
-            copy(self.tally),
-            replace(self.plan, routes=tuple(self.plan.routes[index] for index in route_indices)),
-        )
+        tally = copy(self.tally)
+        plan = replace(self.plan, routes=tuple(self.plan.routes[index] for index in route_indices))
         for name in ("sent", "outcomes", "histograms", "latency_s", "answers"):
             setattr(tally, name, getattr(tally, name)[list(route_indices)])
         tally.steps = [tally.steps[index] for index in route_indices]

@@ -17,9 +17,8 @@ class GlobPatterns:
                 self._plain.setdefault(pattern, []).append(position)
             else:
                 namespace = _namespace(pattern)
-                self._wild.setdefault(namespace if WILDCARDS.isdisjoint(namespace) else "", []).append(
-                    (position, pattern)
-                )
+                key = namespace if WILDCARDS.isdisjoint(namespace) else ""
+                self._wild.setdefault(key, []).append((position, pattern))
 
     def matching(self, name: str) -> Iterator[int]:
         """Yield the positions of all patterns that match *name*, in no particular order."""

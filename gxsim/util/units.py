@@ -289,11 +289,9 @@ def bytes_per_s(text: object) -> float:
             f"{plain} without a unit is in bytes per second; did you mean {plain}mbit or {plain}Mi?"
         )
     match = _RATE.fullmatch(str(text))
-    return (
-        float(match[1]) * _RATE_PREFIXES[match[2]] * _RATE_UNITS[match[3]]
-        if match
-        else float(parse_whole_quantity(text))
-    )
+    if match:
+        return float(match[1]) * _RATE_PREFIXES[match[2]] * _RATE_UNITS[match[3]]
+    return float(parse_whole_quantity(text))
 
 
 def parse_percentage(text: object) -> float:

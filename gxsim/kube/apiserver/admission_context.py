@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from gxsim.kube.apiserver.default_values import DEFAULT_NAMESPACE
+from gxsim.util.grouping import group_by
 
 Object = dict[str, Any]
 
@@ -55,10 +56,6 @@ class AdmissionContext:
         """Return the RuntimeClass *name*, or None."""
         return _find_by_name(self.runtime_classes, name)
 
-    def default_storage_class(self) -> str | None:
-        """Return the name of the default StorageClass, or None. The newest wins, then the first by name."""
-        return find_default_storage_class(self.storage_classes)
-
     def default_ingress_class(self) -> str | None:
         """Return the name of the default IngressClass."""
         return _default_class(self.ingress_classes, "ingressclass.kubernetes.io/is-default-class")
@@ -66,15 +63,13 @@ class AdmissionContext:
 
 def build_admission_context(objects: Iterable[Object]) -> AdmissionContext:
     """Build a context from the cluster's *objects*, with default API server flags."""
-    by_kind: dict[str, list[Object]] = {}
-    for obj in objects:
-        by_kind.setdefault(str(obj.get("kind")), []).append(obj)
+    by_kind = group_by(objects, lambda obj: str(obj.get("kind")))
     return AdmissionContext(
-        storage_classes=tuple(by_kind.get("StorageClass", ())),
-        priority_classes=tuple(by_kind.get("PriorityClass", ())),
-        runtime_classes=tuple(by_kind.get("RuntimeClass", ())),
-        ingress_classes=tuple(by_kind.get("IngressClass", ())),
-        limit_ranges=tuple(by_kind.get("LimitRange", ())),
+        storage_classes=tuple(by_kind["StorageClass"]),
+        priority_classes=tuple(by_kind["PriorityClass"]),
+        runtime_classes=tuple(by_kind["RuntimeClass"]),
+        ingress_classes=tuple(by_kind["IngressClass"]),
+        limit_ranges=tuple(by_kind["LimitRange"]),
     )
 
 
@@ -104,7 +99,7 @@ def _find_by_name(objects: Iterable[Object], name: str) -> Object | None:
 
 
 def find_default_storage_class(objects: Iterable[Mapping[str, Any]]) -> str | None:
-    """Return the name of the default among the StorageClasses *objects*, or None.
+    """Return the name of the default among the StorageClasses *objects*, or None. The newest wins.
 
     Source: GetDefaultClass in kubernetes pkg/volume/util/storageclass.go.
     """

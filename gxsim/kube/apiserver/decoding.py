@@ -35,11 +35,8 @@ def find_decoding_errors(obj: Mapping[str, Any], repeated: Sequence[str] = ()) -
         return []
     version = str(obj.get("apiVersion") or "")
     if version not in kind.api_versions:
-        return [
-            _version_error(
-                f'no kind "{kind.name}" is registered for version "{version}"', "apiVersion", kind.api_versions
-            )
-        ]
+        message = f'no kind "{kind.name}" is registered for version "{version}"'
+        return [FieldError("apiVersion", message, UNDECODABLE, f"expected {' or '.join(kind.api_versions)}")]
     prefix = f'{kind.name} in version "{version.rpartition("/")[2]}" cannot be handled as a {kind.name}: '
     problems = [] if _is_certainly_valid(obj, kind.name) else list(_struct_problems(obj, kind.name, "", ""))
     fatal = [problem for problem in problems if problem.reason == UNDECODABLE]
@@ -108,10 +105,6 @@ def with_zero_values(value: Any, kind: str) -> Any:
     return value
 
 
-def _version_error(message: str, path: str, expected: tuple[str, ...]) -> FieldError:
-    return FieldError(path, message, UNDECODABLE, f"expected {' or '.join(expected)}")
-
-
 def _is_certainly_valid(value: Any, kind: str) -> bool:
     """Return True if *value* is certainly valid for the type *kind*. This fast path builds no field paths."""
     if kind == "any":
@@ -150,24 +143,18 @@ def _value_problems(value: Any, kind: str, path: str, go_field: str) -> Iterator
     """Yield the decoding errors in *value*. *go_field* is the ``Struct.path`` used in messages."""
     if kind == "any":
         return
-    if kind.startswith("["):
-        if not isinstance(value, list):
-            yield _mismatch(value, kind, path, go_field)
-            return
+    is_mapping = kind.startswith("{") or kind in structs()
+    if (kind.startswith("[") and not isinstance(value, list)) or (is_mapping and not isinstance(value, dict)):
+        yield _mismatch(value, kind, path, go_field)
+    elif kind.startswith("["):
         for index, inner in enumerate(value):
             if inner is not None:
                 yield from _value_problems(inner, kind[1:-1], f"{path}[{index}]", go_field)
     elif kind.startswith("{"):
-        if not isinstance(value, dict):
-            yield _mismatch(value, kind, path, go_field)
-            return
         for key, inner in value.items():
             if inner is not None:
                 yield from _value_problems(inner, kind[1:-1], f"{path}[{key}]", go_field)
     elif kind in structs():
-        if not isinstance(value, dict):
-            yield _mismatch(value, kind, path, go_field)
-            return
         yield from _struct_problems(value, kind, path, go_field.partition(".")[2])
     else:
         yield from _scalar_problems(value, kind, path, go_field)

@@ -177,9 +177,8 @@ def _default_pv(obj: Object) -> None:
 
 
 def _default_namespace(obj: Object) -> None:
-    obj["metadata"]["labels"] = (obj["metadata"].get("labels") or {}) | {
-        "kubernetes.io/metadata.name": object_name(obj)
-    }
+    metadata = obj["metadata"]
+    metadata["labels"] = (metadata.get("labels") or {}) | {"kubernetes.io/metadata.name": object_name(obj)}
 
 
 def _default_network_policy(obj: Object) -> None:

@@ -8,7 +8,7 @@ functions modify their argument, which is the private copy made by ``defaulting`
 from collections.abc import Iterator
 from typing import Any
 
-from gxsim.kube.apiserver.admission_context import AdmissionContext, object_namespace
+from gxsim.kube.apiserver.admission_context import AdmissionContext, find_default_storage_class, object_namespace
 from gxsim.kube.apiserver.default_values import DEFAULTS
 from gxsim.kube.apiserver.limit_range import apply_limit_range_defaults
 from gxsim.kube.apiserver.pod_defaults import canonicalize_quantities
@@ -26,14 +26,14 @@ def mutate(obj: Object, context: AdmissionContext) -> None:
     if obj.get("kind") == "Pod":
         apply_limit_range_defaults(obj, context.limit_ranges_in(object_namespace(obj)))
         _set_service_account(spec)
-        _set_priority(spec, context)
+        spec.update(_priority_fields(spec, context))  # ``admission`` rejects an unknown class
         _add_default_tolerations(spec, context)
         if context.tolerates_extended_resources:
             _tolerate_extended_resources(spec)
         _apply_runtime_class(spec, context)
         _merge_label_keys(obj)
     elif obj.get("kind") == "PersistentVolumeClaim":
-        name = context.default_storage_class()
+        name = find_default_storage_class(context.storage_classes)
         if name and spec.get("storageClassName") is None and not _has_beta_class_annotation(obj):
             spec["storageClassName"] = name
     elif obj.get("kind") == "Ingress":
@@ -51,11 +51,6 @@ def _has_beta_class_annotation(claim: Object) -> bool:
 def _set_service_account(spec: Object) -> None:
     spec["serviceAccountName"] = spec.get("serviceAccountName") or "default"
     spec["serviceAccount"] = spec["serviceAccountName"]
-
-
-def _set_priority(spec: Object, context: AdmissionContext) -> None:
-    """Set the pod's priority fields from its PriorityClass. An unknown class is left for ``admission`` to reject."""
-    spec.update(_priority_fields(spec, context))
 
 
 def _priority_fields(spec: Object, context: AdmissionContext) -> Object:

@@ -16,9 +16,8 @@ Object = Mapping[str, Any]
 
 # $(NAME) as the kubelet expands it, where $$ is a dollar sign (kubernetes third_party/forked/golang/expansion).
 _KUBELET_VARIABLE = re.compile(r"\$\$|\$\(([\w.-]+)\)")
-_SHELL_VARIABLE = re.compile(
-    r"\$(\w+)|\$\{(?:env:)?(\w+)(?::-?([^${}]*))?\}"
-)  # also as Spring and OpenTelemetry write it
+# Also as Spring and OpenTelemetry write it.
+_SHELL_VARIABLE = re.compile(r"\$(\w+)|\$\{(?:env:)?(\w+)(?::-?([^${}]*))?\}")
 _SHELLS = frozenset({"sh", "bash", "ash", "dash", "zsh", "source", "."})
 MAX_VALUE_LENGTH = 1 << 17  # of one variable: MAX_ARG_STRLEN in Linux, execve(2)
 

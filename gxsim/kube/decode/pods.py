@@ -89,11 +89,9 @@ def decode_pod(obj: Object, source: str = "") -> Pod:
 
 def build_pod(obj: Object, decoded: kubernetes.Pod, shared_fields: dict[str, Any], source: str) -> Pod:
     """Build the Pod *obj* from its *decoded* form and the result of ``decode_shared_fields``."""
-    metadata, spec, status = (
-        decoded.metadata,
-        decoded.spec or kubernetes.PodSpec(),
-        decoded.status or kubernetes.PodStatus(),
-    )
+    metadata = decoded.metadata
+    spec = decoded.spec or kubernetes.PodSpec()
+    status = decoded.status or kubernetes.PodStatus()
     conditions, containers = _Conditions(status), _ContainerStates(status)
     ready, scheduled, unschedulable = conditions.ready, conditions.scheduled, conditions.unschedulable
     init_s, restarted = _init_s(status, conditions, containers), containers.most_restarted

@@ -48,11 +48,6 @@ def total_request(template: PodTemplate, resource: str, container: str, injected
     return 0 if None in requests else sum(filter(None, requests))
 
 
-def cpu_request_milli(template: PodTemplate, container: str, injected: Sequence[Container] = ()) -> int:
-    """Return the ``total_request`` for CPU."""
-    return total_request(template, "cpu", container, injected)
-
-
 def cpu_limit_milli(template: PodTemplate, container: str) -> float:
     """Return the CPU limit of the pod or of its named *container*, or inf if there is none."""
     containers_limit = sum(spec.limits.get("cpu") or math.inf for spec in long_running_containers(template, container))

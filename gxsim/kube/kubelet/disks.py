@@ -149,10 +149,8 @@ class Disks:
         self.unused_image_rates = np.broadcast_to(contents.unused_image_rate_bytes, self.disk_bytes.shape)
         self._pods, self._claim_rates, self._fills = use.pods, use.claim_rates, use.fills
         self.never_fill = False  # see ``look_ahead``
-        self._lookahead = (
-            math.inf,
-            self.disk_bytes,
-        )  # The end of the run, and the most that each disk may hold until then.
+        # The end of the run, and the most that each disk may hold until then.
+        self._lookahead = (math.inf, self.disk_bytes)
 
     # ---- queries ------------------------------------------------------------------------------------------------
 
@@ -328,10 +326,8 @@ class Disks:
         """
         if pod not in self._pods:
             amount = 0.0 if self.use.began else self.contents.pod_bytes(template)
-            self._pods[pod], self._claim_rates[pod] = (
-                DiskWriter(node, amount, 0.0, float(self.levels.clock_s[node])),
-                0.0,
-            )
+            self._pods[pod] = DiskWriter(node, amount, 0.0, float(self.levels.clock_s[node]))
+            self._claim_rates[pod] = 0.0
         fill = self._pods[pod]
         outside = self.contents.pod_rate_bytes(template) if runs else 0.0
         to_claims = self.contents.claims_rate_bytes(template) if runs else 0.0

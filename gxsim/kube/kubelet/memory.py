@@ -57,12 +57,10 @@ class MemoryStress:
 class Stresses:
     """State record of the active and finished memory stress faults."""
 
-    pods: dict[int, dict[str, MemoryStress]] = field(
-        default_factory=lambda: defaultdict(dict)
-    )  # pod -> fault -> stress
-    hosts: dict[int, dict[str, MemoryStress]] = field(
-        default_factory=lambda: defaultdict(dict)
-    )  # node -> fault -> stress
+    # pod -> fault -> stress
+    pods: dict[int, dict[str, MemoryStress]] = field(default_factory=lambda: defaultdict(dict))
+    # node -> fault -> stress
+    hosts: dict[int, dict[str, MemoryStress]] = field(default_factory=lambda: defaultdict(dict))
     over_in_pods: list[tuple[int, MemoryStress]] = field(default_factory=list)
     over_in_hosts: list[tuple[int, MemoryStress]] = field(default_factory=list)
 

@@ -2,8 +2,7 @@
 
 Start with ``scale_up``, which plans the nodes for Pending pods without a clock. ``karpenter`` and
 ``cluster_autoscaler`` are its policies, and both pack pods in a ``trial``. ``controller`` runs the plans during a
-simulation, ``repair`` replaces failed nodes, ``rebalancing`` gives those replacements back when a zone returns, and
-``instances`` stops and terminates hosts.
+simulation, ``repair`` replaces failed nodes, and ``instances`` stops and terminates hosts.
 
 ``removal`` is the loop that drains and deletes nodes, with the policies ``consolidation`` and ``group_scale_down``.
 ``scale_down`` says what has become of each node once it has settled. ``drift`` finds the nodes that a NodePool change

@@ -33,6 +33,7 @@ from gxsim.kube.state import ClusterState
 from gxsim.model.k8s.node import Node, Taint
 from gxsim.model.k8s.node_pool import NodePool, Offering, Scaler, has_one_currency, is_spot
 from gxsim.model.k8s.pod import PodTemplate, is_tolerated
+from gxsim.util.grouping import group_by
 from gxsim.util.units import duration_s
 
 DO_NOT_DISRUPT = "karpenter.sh/do-not-disrupt"  # apis/v1/labels.go
@@ -153,9 +154,7 @@ class Consolidator:
     @property
     def _single_order(self) -> list[int]:
         """The candidates that have pods, by disruption cost, with the pools taking turns (shuffleCandidates)."""
-        by_pool: dict[str, list[int]] = {}
-        for node in self._by_cost:
-            by_pool.setdefault(self._candidates[node].name, []).append(node)
+        by_pool = group_by(self._by_cost, lambda node: self._candidates[node].name)
         return [node for turn in zip_longest(*by_pool.values()) for node in turn if node is not None]
 
     def try_single(self, node: int) -> DisruptionCommand | None:

@@ -171,10 +171,8 @@ class DefaultPreemption:
         """
         pod_node, lower_priority = self._state.pod_node, self._lower_priority_pods(trial.demand.template.priority)
         is_resolvable = diagnosis.resolvable()
-        resolvable, lower_priority = (
-            int(np.count_nonzero(is_resolvable)),
-            lower_priority[is_resolvable[pod_node[lower_priority]]],
-        )
+        resolvable = int(np.count_nonzero(is_resolvable))
+        lower_priority = lower_priority[is_resolvable[pod_node[lower_priority]]]
         nodes = np.flatnonzero(np.bincount(pod_node[lower_priority]))
         rejection_counts = Counter(
             {NOT_HELPFUL: diagnosis.node_count - resolvable, NO_VICTIMS: resolvable - len(nodes)}
@@ -185,10 +183,8 @@ class DefaultPreemption:
         for rejection, count in zip(without.rejections, np.bincount(without.codes[nodes])[1:].tolist(), strict=False):
             rejection_counts[rejection] += count
         lower_priority = lower_priority[without.codes[pod_node[lower_priority]] == 0]
-        started_s, priorities = (
-            self._state.pod_started_s[lower_priority],
-            self._priorities[self._state.pod_template[lower_priority]],
-        )
+        started_s = self._state.pod_started_s[lower_priority]
+        priorities = self._priorities[self._state.pod_template[lower_priority]]
         sort_keys = [np.where(np.isnan(started_s), np.inf, started_s), -priorities, pod_node[lower_priority]]
         if self._ties:  # status.startTime has whole seconds, so pods often tie
             sort_keys.insert(0, self._ties.draw("scheduler/victims", self._state.pod_draw_key[lower_priority]))

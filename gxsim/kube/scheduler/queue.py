@@ -91,11 +91,9 @@ class Scheduler:
         self.framework, self.control_plane = framework, control_plane
         self.first_flush_s, self.processes = first_flush_s, processes or ControlPlaneStatus()
         self._queue = state.records.get_or_create(SchedulingQueue)
-        self._active, self._unschedulable, self._waiting = (
-            self._queue.active,
-            self._queue.unschedulable,
-            self._queue.waiting,
-        )
+        self._active = self._queue.active
+        self._unschedulable = self._queue.unschedulable
+        self._waiting = self._queue.waiting
         self._backoffs = state.records.get_or_create(Backoffs)
         self._retry_on = cache(retry_on)
 

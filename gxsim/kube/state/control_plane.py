@@ -162,9 +162,8 @@ class SeenTaints:
     taints: list[tuple[Taint, ...]]
     pods: LogCursor = field(default_factory=LogCursor)
     nodes: NodeLogCursor = field(default_factory=NodeLogCursor)
-    saw_initial_taints: (
-        bool  # True until the first sync, unless restarted: existing taints count from when they were added.
-    )
+    # True until the first sync, unless restarted: existing taints count from when they were added.
+    saw_initial_taints: bool
 
 
 @dataclass(slots=True, kw_only=True)

@@ -10,9 +10,8 @@ from gxsim.model.k8s.pod import PodAffinityTerm, PodTemplate
 from gxsim.model.k8s.selectors import LabelSelector, NodeSelector, NodeSelectorTerm
 from gxsim.util.sharing import SharedResults
 
-TermMatcher = Callable[
-    [NodeSelectorTerm, str, Mapping[str, str]], bool
-]  # Takes a term, a node name and the node's labels.
+# Takes a term, a node name and the node's labels.
+TermMatcher = Callable[[NodeSelectorTerm, str, Mapping[str, str]], bool]
 
 
 class NodeLookup:

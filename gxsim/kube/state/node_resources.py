@@ -60,9 +60,8 @@ class PressureState:
     next_s: NDArray[np.float64]  # Earliest time of the next eviction check.
     next_gc_s: NDArray[np.float64]  # Earliest time of the next image garbage collection.
     pods: LogCursor = field(default_factory=LogCursor)
-    rejecting: dict[int, float] = field(
-        default_factory=dict
-    )  # Pod that the kubelet will reject -> time of the rejection
+    # Pod that the kubelet will reject -> time of the rejection
+    rejecting: dict[int, float] = field(default_factory=dict)
 
     @classmethod
     def none(cls, nodes: int) -> PressureState:

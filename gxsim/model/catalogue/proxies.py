@@ -61,8 +61,3 @@ def is_ingress_proxy(template: PodTemplate) -> bool:
         return True
     is_istio_gateway = template.labels.get("istio") == "ingressgateway"  # assumed: the label that its charts set
     return is_istio_gateway or any(label in template.labels for label in GATEWAY_LABELS)
-
-
-def is_proxy_alone(template: PodTemplate) -> bool:
-    """Return True if the pods of *template* only forward requests, unlike an application with a sidecar."""
-    return is_ingress_proxy(template) or any(main.image_name.startswith("envoy") for main in template.containers[:1])

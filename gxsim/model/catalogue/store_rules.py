@@ -24,9 +24,7 @@ class Scope(Enum):
     POD_SPEC = auto()  # in arguments and variables only, because a script may treat each pod differently
     COMMAND = auto()  # also in the scripts that a container runs, but not in its configuration files
     PRE_STOP = auto()  # in preStop hooks and the scripts that they run
-    READINESS = (
-        auto()
-    )  # in the store's readiness probe and its scripts, as "readinessProbe tcpSocket PORT" and the like
+    READINESS = auto()  # in the store's readiness probe and its scripts, such as "readinessProbe tcpSocket PORT"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.k8s.selectors import LabelSelector
 
+# LabelNodeExcludeBalancers in k8s.io/api core/v1; kubeadm sets it on control-plane nodes.
 EXCLUDE_FROM_LOAD_BALANCERS = "node.kubernetes.io/exclude-from-external-load-balancers"
 
 

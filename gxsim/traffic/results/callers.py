@@ -132,10 +132,8 @@ def _calls_by_node(
     if callers is None:
         calls[np.arange(len(grid)), at(*entry, grid)] = 1.0
         return calls
-    for node, begin_s, end_s in zip(
-        callers.replicas.node, callers.replicas.begin_s, callers.replicas.end_s, strict=True
-    ):
-        calls[:, node] += (begin_s <= grid) & (grid < end_s)
+    for node, is_alive in zip(callers.replicas.node, callers.replicas.is_alive(grid).T, strict=True):
+        calls[:, node] += is_alive
     return calls / np.maximum(calls.sum(axis=1, keepdims=True), 1)
 
 
@@ -188,11 +186,7 @@ def _row(traffic: Traffic, state: ClusterState, key: StopCause, requests: int, l
         replicas.pod[np.isin(replicas.owner, locations)] if cause in (STOPPING, NOT_READY) else replicas.pod
     ).tolist()
     templates = [state.template_of(pod) for pod in pods]
-    serving = (
-        [(stop.service.serving_container(template), template) for template in templates]
-        if stop.service is not None
-        else []
-    )
+    serving = [(stop.service.serving_container(template), template) for template in templates] if stop.service else []
     container, container_template = min(serving, key=lambda pair: pair[0].listens_for_s, default=(None, None))
     return CallerRow(
         step=stop.name,

@@ -189,10 +189,8 @@ def _unserved_visits(traffic: Traffic, stop_index: int, slots: NDArray, *, stret
     holds = traffic.plan.stops[stop_index].station.holds
     typical = stretch[: max(1, len(stretch) // 8)] if holds and stretch[-1] + 1 < len(traffic.slots.phase) else slots
     visits, typical_visits = (replica_sums(traffic, stop_index, part)[0][VISITS] for part in (slots, typical))
-    offered_s, done_s = (
-        work_offered_s(traffic, stop_index, typical, holds),
-        work_done_s(traffic, stop_index, slots, holds),
-    )
+    offered_s = work_offered_s(traffic, stop_index, typical, holds)
+    done_s = work_done_s(traffic, stop_index, slots, holds)
     return visits - np.divide(typical_visits * done_s, offered_s, out=visits.copy(), where=offered_s > 0)
 
 

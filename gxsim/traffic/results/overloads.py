@@ -325,10 +325,8 @@ class Overloads:
 def utilisation_by_slot(traffic: Traffic, stop_index: int) -> NDArray:
     """Return the (pods, reporting intervals) utilisation of each pod's workers or CPU, whichever is higher."""
     stop, edges_s = traffic.plan.stops[stop_index], traffic.slots.edges_s
-    done_s, capacity_s = (
-        work_done_by_slot_s(traffic, stop_index),
-        stop.capacity_per_interval_s(edges_s[:-1], edges_s[1:]),
-    )
+    done_s = work_done_by_slot_s(traffic, stop_index)
+    capacity_s = stop.capacity_per_interval_s(edges_s[:-1], edges_s[1:])
     cpu_s, cores_s = cpu_by_slot_s(traffic, stop_index)
     workers = np.divide(done_s, capacity_s, out=np.zeros(done_s.shape), where=capacity_s > 0)
     return np.maximum(workers, np.divide(cpu_s, cores_s, out=np.zeros(cpu_s.shape), where=cores_s > 0))

@@ -80,7 +80,7 @@ def busiest_resource_s(traffic: Traffic, stop_index: int, slots: NDArray) -> tup
     """Return the used and available seconds of each pod's workers in *slots*, or of its cores if those are busier."""
     stop, edges_s = traffic.plan.stops[stop_index], traffic.slots.edges_s
     busy_s = work_done_s(traffic, stop_index, slots, taken=stop.station.holds)
-    capacity_s = stop.total_capacity_s(edges_s[:-1][slots], edges_s[1:][slots])
+    capacity_s = stop.capacity_per_interval_s(edges_s[:-1][slots], edges_s[1:][slots]).sum(axis=1)
     cpu_s, cores_s = (by_slot[:, slots].sum(axis=1) for by_slot in cpu_by_slot_s(traffic, stop_index))
     if cpu_s.sum() * capacity_s.sum() > busy_s.sum() * cores_s.sum():
         return np.minimum(cpu_s, cores_s), cores_s

@@ -75,9 +75,8 @@ class RequestFailures:
         for route, cause in np.argwhere(outcomes.any(axis=2)).tolist():
             if cause != tally.ANSWERED:
                 counts = outcomes[route, cause]
-                counts = (
-                    self._shift_lost_requests(traffic.plan.routes[route], counts) if cause == tally.LOST else counts
-                )
+                if cause == tally.LOST:
+                    counts = self._shift_lost_requests(traffic.plan.routes[route], counts)
                 for step, step_counts in self._split_by_step(route, cause, counts):
                     baseline = self._baseline_failures(
                         step_counts, outcomes[route].sum(axis=0), is_load_related=cause in LOAD_CAUSES
@@ -184,12 +183,10 @@ class RequestFailures:
 
         *counts* has the failures per reporting interval. Yield (step index or ``UNKNOWN_STEP``, its part of *counts*).
         """
-        is_denied = cause == tally.DENIED
-        weights = (
-            self._denied_shares(route_index)
-            if is_denied
-            else self._step_weights(self.traffic.plan.routes[route_index], cause)
-        )
+        if cause == tally.DENIED:
+            weights = self._denied_shares(route_index)
+        else:
+            weights = self._step_weights(self.traffic.plan.routes[route_index], cause)
         if cause == tally.TIMED_OUT:
             weights = np.where(weights.any(axis=0), weights, self._slowest_steps(route_index))
         for shift in (-1, 1):  # requests are counted when sent, but fail slightly later
@@ -220,9 +217,8 @@ class RequestFailures:
             np.searchsorted(changes_s, self.times_s[:, 0], side="right"), return_inverse=True
         )
         trees = (call_tree_factory(plan, time_s)(route_index) for time_s in changes_s[epochs - 1].tolist())
-        shares = np.array([denied_shares_by_step(tree)[:, [CALL, LOOKUP]].sum(axis=1) for tree in trees]).T[
-            :, slot_epoch
-        ]
+        by_epoch = np.array([denied_shares_by_step(tree)[:, [CALL, LOOKUP]].sum(axis=1) for tree in trees])
+        shares = by_epoch.T[:, slot_epoch]
         return shares if shares.any() else np.outer(np.isin(np.arange(steps), list(denials)), np.ones(len(slot_epoch)))
 
     def _step_weights(self, route: RequestRoute, cause: int) -> NDArray:

@@ -20,11 +20,8 @@ from gxsim.traffic.results.tables import ALL, PATHS
 
 def downtime_metrics(tables: Mapping[str, Table], kind: str) -> RunMetrics:
     """Return the downtime metrics of the objects of one *kind*, from the ``failing`` table."""
-    return {
-        metric: value
-        for metric, value in extract_metrics({"failing": tables["failing"]}).items()
-        if metric.kind == kind
-    }
+    metrics = extract_metrics({"failing": tables["failing"]})
+    return {metric: value for metric, value in metrics.items() if metric.kind == kind}
 
 
 def path_metrics(tables: Mapping[str, Table]) -> RunMetrics:

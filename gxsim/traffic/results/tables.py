@@ -3,6 +3,7 @@
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 from typing import Annotated, Any
 
 import numpy as np
@@ -361,10 +362,6 @@ def _by_population(
         yield path, ALL, parts[0].sum(axis=0), parts[1].sum(axis=0), parts[2].sum(axis=0)
 
 
-def _phases(traffic: Traffic) -> Iterator[tuple[int, NDArray]]:
-    return _slots_by_phase(traffic.slots.phase)
-
-
 def _user_phases(traffic: Traffic, outcomes: NDArray) -> NDArray:
     """Return the phase of each reporting interval, which is ``stopped`` where almost no request succeeds.
 
@@ -442,37 +439,17 @@ def waterfall_table(traffic: Traffic) -> Table[WaterfallRow]:
     for route_index, route in enumerate(traffic.plan.routes):
         answered = traffic.tally.outcomes[route_index, ANSWERED].reshape(shape)
         answers = traffic.tally.answers[route_index].reshape(shape)
-        for phase, slots in _phases(traffic):
+        for phase, slots in _slots_by_phase(traffic.slots.phase):
             for name, index in _population_slices(populations):
+                build_row = partial(WaterfallRow, route.path.name, name, PHASES[phase])
                 for step, sums in zip(route.steps, traffic.tally.steps[route_index], strict=True):
                     visits, *times = sums.reshape(4, *shape)[:, index][:, :, slots].sum(axis=(1, 2))
                     if visits:
                         travel_s, wait_s, service_s = (float(time / visits) for time in times)
-                        rows.append(
-                            WaterfallRow(
-                                path=route.path.name,
-                                population=name,
-                                phase=PHASES[phase],
-                                step=step,
-                                visits=int(visits),
-                                travel_s=travel_s,
-                                wait_s=wait_s,
-                                service_s=service_s,
-                            )
-                        )
+                        rows.append(build_row(step, int(visits), travel_s, wait_s, service_s))
                 if count := int(answered[index][:, slots].sum()):
-                    rows.append(
-                        WaterfallRow(
-                            path=route.path.name,
-                            population=name,
-                            phase=PHASES[phase],
-                            step="answer",
-                            visits=count,
-                            travel_s=float(answers[index][:, slots].sum() / count),
-                            wait_s=0.0,
-                            service_s=0.0,
-                        )
-                    )
+                    travel_s = float(answers[index][:, slots].sum() / count)
+                    rows.append(build_row("answer", count, travel_s, wait_s=0.0, service_s=0.0))
     return WATERFALL.build(rows)
 
 
@@ -491,7 +468,7 @@ def station_table(traffic: Traffic) -> Table[StationRow]:
     with_own_times = {call.step for route in traffic.plan.routes for call in route.calls if call.service_time_s}
     for stop_index, stop in enumerate(traffic.plan.stops):
         station = stop.station
-        for phase, slots in _phases(traffic):
+        for phase, slots in _slots_by_phase(traffic.slots.phase):
             sums, alive_s = replica_sums(traffic, stop_index, slots)
             visits, lasts_s = sums[VISITS], float(traffic.slots.lengths_s[slots].sum())
             busy_s, capacity_s = busiest_resource_s(traffic, stop_index, slots)
@@ -559,7 +536,7 @@ def node_traffic_table(traffic: Traffic, state: ClusterState) -> Table[NodeTraff
     """Build the ``traffic_nodes`` table: cores busy with requests by node and phase, beside the documented usage."""
     documented = {entry.node: entry.cpu_milli / 1000 for entry in traffic.plan.model.node_usage}
     rows = []
-    for phase, slots in _phases(traffic):
+    for phase, slots in _slots_by_phase(traffic.slots.phase):
         lasts_s = float(traffic.slots.lengths_s[slots].sum())
         busy_s, visits = np.zeros(len(state.nodes)), np.zeros(len(state.nodes))
         for stop_index, stop in enumerate(traffic.plan.stops):
@@ -569,7 +546,6 @@ def node_traffic_table(traffic: Traffic, state: ClusterState) -> Table[NodeTraff
             visits += np.bincount(stop.endpoints.replicas.node, sums[VISITS], len(state.nodes))
         for index, node in enumerate(state.nodes):
             cores = state.allocatable[index, CPU] / 1000
-            documented_cores = documented.get(node.name)
             rows.append(
                 NodeTrafficRow(
                     node=node.name,
@@ -578,8 +554,8 @@ def node_traffic_table(traffic: Traffic, state: ClusterState) -> Table[NodeTraff
                     busy_cores=float(busy_s[index] / lasts_s),
                     cores=float(cores),
                     busy_percent=float(100 * busy_s[index] / lasts_s / cores) if cores else None,
-                    documented_percent=100 * documented_cores / cores
-                    if documented_cores is not None and cores
+                    documented_percent=100 * documented[node.name] / cores
+                    if node.name in documented and cores
                     else None,
                 )
             )

@@ -107,17 +107,12 @@ class _Container:
         self.threads = max(self.threads, station.threads)
 
 
-def plan_cpu(
-    timeline: Timeline, services: Mapping[str, CalledService], load: ConfiguredLoad, load_factor: float
-) -> dict[str, StopCpu]:
-    """Return the CPU of those *services* whose CPU time is configured or follows from usage.
+class CpuPlanner:
+    """Plans the CPU of those *services* whose CPU time is configured or follows from usage.
 
     *load* is *load_factor* times the load with which *timeline* was simulated.
     """
-    return _CpuPlanner(timeline, services, load, load_factor).plan()
 
-
-class _CpuPlanner:
     def __init__(
         self, timeline: Timeline, services: Mapping[str, CalledService], load: ConfiguredLoad, load_factor: float
     ):

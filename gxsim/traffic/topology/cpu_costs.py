@@ -114,6 +114,4 @@ def bound_request_rate(model: Model) -> float:
 def endpoint_shares(endpoints: EndpointHistory, times_s: NDArray) -> NDArray:
     """Return the (times, replicas) share of the calls that each live pod gets as an endpoint, if evenly balanced."""
     count = endpoints.count[np.searchsorted(endpoints.times_s, times_s, side="right") - 1]
-    replicas = endpoints.replicas
-    is_alive = (replicas.begin_s <= times_s[:, None]) & (times_s[:, None] < replicas.end_s)
-    return is_alive / count.clip(min=1)[:, None]
+    return endpoints.replicas.is_alive(times_s) / count.clip(min=1)[:, None]

@@ -6,7 +6,8 @@ allowed. Denied packets are dropped, so the caller waits for its connect timeout
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
-from functools import cached_property
+from functools import cached_property, partial
+from itertools import chain
 
 import numpy as np
 from numpy.typing import NDArray
@@ -33,7 +34,7 @@ from gxsim.simulation.dependencies.paths import is_lookup_certain
 from gxsim.simulation.dependencies.policy_denials import LOOKUP, PolicyPeriod, Port, lookup_ports, target_ports
 from gxsim.simulation.dependencies.propagation import FAILS, WORKS, StateSeries
 from gxsim.simulation.dependencies.proxies import EXPOSED
-from gxsim.traffic.topology.endpoints import ReplicaLifetimes, service_replicas
+from gxsim.traffic.topology.endpoints import ProcessLifetimes, ReplicaLifetimes, service_replicas
 from gxsim.traffic.topology.kube_proxy import LOCAL
 from gxsim.traffic.topology.link_faults import ProcessLocations
 from gxsim.util.units import listed
@@ -71,25 +72,11 @@ class CallDenial:
     caller: str
     step: str
     port: Port
-    is_lookup: bool
+    is_lookup: bool = False
     is_assumed: bool
     from_s: float
     to_s: float
     verdict: ConnectionVerdict
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class ProcessLifetimes:
-    """The node row, pod row and serving interval of some processes. All arrays are (processes,)."""
-
-    node: NDArray
-    pod: NDArray
-    begin_s: NDArray
-    end_s: NDArray
-
-    def is_alive(self, time_s: float) -> Mask:
-        """Return a mask of the processes that are serving at *time_s*."""
-        return (self.begin_s <= time_s) & (time_s < self.end_s)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -269,10 +256,8 @@ class _HopEvaluator:
     def __init__(self, health: Health, hop: ServiceHop):
         self.health, self.hop, self.refusals, self.state = health, hop, health.denials, health.timeline.state
         self.times_s = np.append(0.0, self.refusals.change_times_s)
-        self.callers, replicas = _merge_lifetimes(hop.callers, len(self.state.nodes)), hop.replicas
-        self.replicas = ProcessLifetimes(
-            node=replicas.node, pod=replicas.pod, begin_s=replicas.begin_s, end_s=replicas.end_s
-        )
+        self.callers, self.replicas = _merge_lifetimes(hop.callers, len(self.state.nodes)), hop.replicas
+        self._build_denial = partial(CallDenial, caller=hop.caller or USERS, step=hop.service.key)
         self.is_caller_unknown = not hop.callers and hop.service.type not in EXPOSED
         self._calling = self._selection_mask(hop.caller_services, self.callers.pod, self.times_s)
         self._called = self._selection_mask([hop.service], self.replicas.pod, self.times_s)
@@ -306,8 +291,11 @@ class _HopEvaluator:
                     )
                     if self.is_caller_unknown and not denied[row, column]:
                         verdict = _verdict_for_unknown_caller(verdict)
-                    span_s = float(begins_s[members].min()), float(ends_s[members].max())
-                    denials.append(self._build_denial(port, verdict, span_s, is_assumed=self.is_caller_unknown))
+                    first_s, last_s = float(begins_s[members].min()), float(ends_s[members].max())
+                    denial = self._build_denial(
+                        port=port, verdict=verdict, from_s=first_s, to_s=last_s, is_assumed=self.is_caller_unknown
+                    )
+                    denials.append(denial)
         return np.array(denied_by_period), denials
 
     def denied_lookups(self) -> tuple[NDArray, Mask, list[CallDenial]]:
@@ -359,8 +347,8 @@ class _HopEvaluator:
         begins_s = times_s.clip(min=self.callers.begin_s[row])
         ends_s = np.append(times_s[1:], np.inf).clip(max=self.callers.end_s[row])
         for index in np.flatnonzero(fails & (begins_s < ends_s)).tolist():
-            span_s = float(begins_s[index]), float(ends_s[index])
-            period = self.refusals.period_at(span_s[0])
+            from_s, to_s = float(begins_s[index]), float(ends_s[index])
+            period = self.refusals.period_at(from_s)
             policies, ports = period.policies, self._lookup_ports(period)
             serving = np.flatnonzero(self._serving_dns_mask(begins_s[index : index + 1])).tolist() or [0]
             verdicts = (
@@ -371,7 +359,9 @@ class _HopEvaluator:
             is_assumed = servers[0] is DEFAULT_DNS_PEER and not _denies_all_peers(verdict)
             if is_assumed:
                 verdict = replace(verdict, clause=(*verdict.clause, ", assuming the standard DNS pods"))
-            yield self._build_denial(port, verdict, span_s, is_assumed=is_assumed, is_lookup=True)
+            yield self._build_denial(
+                port=port, verdict=verdict, from_s=from_s, to_s=to_s, is_assumed=is_assumed, is_lookup=True
+            )
 
     def _lookup_failures(self, pod: int, dns: StateSeries) -> StateSeries:
         """Return a state that fails while *pod* needs a DNS lookup and *dns* fails.
@@ -410,9 +400,7 @@ class _HopEvaluator:
     def _serving_dns_mask(self, times_s: NDArray) -> Mask:
         """Return a (times, DNS servers) mask of the servers that are running and selected by the DNS Service."""
         _, lifetimes, services = self._dns_servers
-        return np.array([lifetimes.is_alive(time_s) for time_s in times_s.tolist()]) & self._selection_mask(
-            services, lifetimes.pod, times_s
-        )
+        return lifetimes.is_alive(times_s) & self._selection_mask(services, lifetimes.pod, times_s)
 
     def _lookup_ports(self, period: PolicyPeriod) -> list[list[Port]]:
         """List the ports on which each DNS server listens in *period*."""
@@ -462,26 +450,6 @@ class _HopEvaluator:
         rows, columns = (np.asarray(policies.population(ends).rows) for ends in (self._sources, targets))
         return np.add.outer(rows * len(targets), columns)
 
-    def _build_denial(
-        self,
-        port: Port,
-        verdict: ConnectionVerdict,
-        span_s: tuple[float, float],
-        *,
-        is_assumed: bool,
-        is_lookup: bool = False,
-    ) -> CallDenial:
-        return CallDenial(
-            caller=self.hop.caller or USERS,
-            step=self.hop.service.key,
-            port=port,
-            is_lookup=is_lookup,
-            is_assumed=is_assumed,
-            from_s=span_s[0],
-            to_s=span_s[1],
-            verdict=verdict,
-        )
-
 
 def _denial_masks(
     policies: NetworkPolicies,
@@ -491,18 +459,13 @@ def _denial_masks(
 ) -> tuple[Mask, Mask]:
     """Return two (sources, targets) masks: all *ports* of the target are certainly denied, and they possibly are."""
     masks = np.full((2, len(sources), len(targets)), bool(policies))
-    for port, columns in _group_by_port(ports) if masks.any() else ():
+    for port in dict.fromkeys(chain.from_iterable(ports)) if masks.any() else ():
+        columns = [column for column, port_list in enumerate(ports) if port in port_list]
         for mask, certain in zip(masks, (False, True), strict=True):
             mask[:, columns] &= ~policies.matrix(
                 sources, [targets[column] for column in columns], *port, certain=certain
             )
     return masks[0], masks[1]
-
-
-def _group_by_port(ports: Sequence[Sequence[Port]]) -> Iterator[tuple[Port, list[int]]]:
-    """Yield each distinct port with the indices of the targets that use it."""
-    for port in dict.fromkeys(port for port_list in ports for port in port_list):
-        yield port, [column for column, port_list in enumerate(ports) if port in port_list]
 
 
 def _most_permissive_verdict(

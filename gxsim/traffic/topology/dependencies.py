@@ -148,9 +148,7 @@ class DependencyReachability:
         self.satisfied = {
             pod: np.ones(len(self.times_s), bool) for vertex in self.dependencies for pod in self.intrinsic.pods(vertex)
         }
-        while (
-            self._propagate_failures()
-        ):  # start from "all satisfied", so that a dependency cycle does not fail by itself
+        while self._propagate_failures():  # from "all satisfied", so that a dependency cycle does not fail by itself
             pass
 
     def windows(self, pod: int) -> Windows:

@@ -3,7 +3,6 @@
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.model.spec.users import Dns
 from gxsim.simulation.dependencies.entry_nodes import dns_answers
 from gxsim.traffic.topology.load_balancers import balancer_targets, find_load_balancer
 from gxsim.traffic.topology.routes import TrafficPlan
@@ -32,14 +31,6 @@ def initial_entry_nodes(plan: TrafficPlan) -> NDArray:
         if balancer := find_load_balancer(plan, population):
             entry[population] = balancer_targets(plan, balancer, population)[1][0]
     return entry
-
-
-def cached_dns_record(plan: TrafficPlan, population: int) -> Dns | None:
-    """Return the DNS settings that the clients of *population* cache.
-
-    None behind a load balancer, whose IP is stable.
-    """
-    return None if find_load_balancer(plan, population) else plan.model.dns
 
 
 def resolve_cached(change_s: NDArray, nodes: NDArray, times_s: NDArray, phases: NDArray, ttl_s: NDArray) -> NDArray:

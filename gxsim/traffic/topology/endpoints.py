@@ -83,18 +83,29 @@ FILTERED = -6  # a NetworkPolicy drops this caller's packets
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class ReplicaLifetimes:
+class ProcessLifetimes:
+    """The node row, pod row and serving interval of some processes. All arrays are (processes,)."""
+
+    node: NDArray
+    pod: NDArray
+    begin_s: NDArray
+    end_s: NDArray
+
+    def is_alive(self, time_s: NDArray | float) -> NDArray[np.bool_]:
+        """Return a mask of the processes that serve at *time_s*, with one row per time if it is an array."""
+        at_s = np.asarray(time_s)[..., None]
+        return (self.begin_s <= at_s) & (at_s < self.end_s)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ReplicaLifetimes(ProcessLifetimes):
     """The uninterrupted lifetimes of the pods of a Service or the hosts of an edge proxy, one array element each.
 
     A pod that restarts has several. ``node`` and ``pod`` are row indices; ``pod`` is ``OUTSIDE`` for a process on the
     host. ``owner`` indexes ``names``, the names of the pods or hosts. ``end_s`` is inf for one that outlives the run.
     """
 
-    node: NDArray
-    pod: NDArray
     owner: NDArray
-    begin_s: NDArray
-    end_s: NDArray
     names: tuple[str, ...]
 
 

@@ -172,29 +172,22 @@ def simulate_connections(
     changes_s = np.unique(np.concatenate([endpoints.times_s, *(denials.times_s for denials in keepalive.denials)]))
     for time_s, end_s in pairwise([*changes_s.tolist(), math.inf]):
         epoch = int(np.searchsorted(endpoints.times_s, time_s, side="right")) - 1
-        owner_target, is_listed = (
-            np.full((node_count, endpoints.owner_target.shape[1] + 1), REFUSED),
-            np.zeros(shape, bool),
-        )
+        owner_target = np.full((node_count, endpoints.owner_target.shape[1] + 1), REFUSED)
+        is_listed = np.zeros(shape, bool)
         has_choice, reconnects = np.zeros((node_count, 1), bool), 0
         for view_nodes, view in views:
-            owner_target[view_nodes, :-1], has_choice[view_nodes] = (
-                view.owner_target[epoch],
-                (view.target[epoch] >= 0).any(),
-            )
+            owner_target[view_nodes, :-1] = view.owner_target[epoch]
+            has_choice[view_nodes] = (view.target[epoch] >= 0).any()
         replica = owner_target.copy()
         if keepalive.denials:
             denied = denied_by_node(keepalive.denials, time_s)
             owner_target[(replica >= 0) & np.take_along_axis(denied, replica.clip(min=0), axis=1)] = SILENT
             for view_nodes, view in views:
-                has_choice[view_nodes, 0] = ~denied[view_nodes][:, view.target[epoch][view.target[epoch] >= 0]].all(
-                    axis=1
-                )
+                serving = view.target[epoch][view.target[epoch] >= 0]
+                has_choice[view_nodes, 0] = ~denied[view_nodes][:, serving].all(axis=1)
         while time_s < end_s:
-            target, called_s = (
-                np.take_along_axis(owner_target, owner, axis=1),
-                _first_caller_s(keepalive, node_count, time_s),
-            )
+            target = np.take_along_axis(owner_target, owner, axis=1)
+            called_s = _first_caller_s(keepalive, node_count, time_s)
             is_dead = _is_dead(target)
             closes_s = np.where(
                 is_dead, np.where(closes_s < np.inf, closes_s, time_s + keepalive.response_timeout_s), np.inf

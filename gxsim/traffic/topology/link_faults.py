@@ -61,9 +61,8 @@ class LinkFaults:
         lossy = np.flatnonzero(pass_probability < 1)
         if len(lossy):
             loss_probability = np.maximum(1 - pass_probability[lossy], np.finfo(float).tiny)
-            lost = np.minimum(exponentials(self._salt, ident[lossy], draw) / -np.log(loss_probability), TRIES).astype(
-                np.int64
-            )
+            drawn = exponentials(self._salt, ident[lossy], draw)
+            lost = np.minimum(drawn / -np.log(loss_probability), TRIES).astype(np.int64)
             arrives_s[lossy] += retransmission_s(lost, MIN_RTO_S + 2 * (arrives_s[lossy] - at_s[lossy]))
         return arrives_s
 

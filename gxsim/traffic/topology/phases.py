@@ -153,10 +153,10 @@ def _connection_starvation(stop: RouteStop, grid: NDArray) -> list[NDArray]:
 
     The list is empty unless *stop* is a connection pool that a configured database limit restricts.
     """
-    sizes, replicas = stop.pool_sizes, stop.endpoints.replicas
+    sizes = stop.pool_sizes
     if sizes is None or not sizes.accepted.is_configured:
         return []
-    is_alive = (replicas.begin_s <= sizes.times_s[:, None]) & (sizes.times_s[:, None] < replicas.end_s)
+    is_alive = stop.endpoints.replicas.is_alive(sizes.times_s)
     return [_new_failures(at(sizes.times_s, (is_alive & (sizes.connections == 0)).any(axis=1), grid).astype(bool))]
 
 

@@ -49,8 +49,8 @@ def pool_sizes(model: Model, timeline: Timeline, step: str) -> dict[str, PoolSiz
         np.concatenate([[0.0], *(ends for lifetimes in participants for ends in (lifetimes.begin_s, lifetimes.end_s))])
     )
     times_s = times_s[np.isfinite(times_s)]
-    wanted = station.pool * np.hstack([_alive_mask(replicas, times_s) for replicas in callers.values()])
-    granted = granted_connections(wanted, accepted.max_connections * _alive_mask(database, times_s).sum(axis=1))
+    wanted = station.pool * np.hstack([replicas.is_alive(times_s) for replicas in callers.values()])
+    granted = granted_connections(wanted, accepted.max_connections * database.is_alive(times_s).sum(axis=1))
     if (granted == wanted).all():
         return {}
     ends = np.cumsum([len(replicas.node) for replicas in callers.values()])
@@ -86,11 +86,6 @@ def _share_round_robin(wanted: NDArray, free: int) -> NDArray:
         taken[short] += more
         free -= int(more.sum())
     return taken
-
-
-def _alive_mask(replicas: ReplicaLifetimes, times_s: NDArray) -> NDArray[np.bool_]:
-    """Return a (times, pods) mask of the pods in *replicas* that run at *times_s*, even if they are not endpoints."""
-    return (replicas.begin_s <= times_s[:, None]) & (times_s[:, None] < replicas.end_s)
 
 
 def _step_replicas(model: Model, timeline: Timeline, step: str) -> ReplicaLifetimes | None:

@@ -32,7 +32,7 @@ from gxsim.simulation.dependencies.keepalive import keeps_connections
 from gxsim.simulation.dependencies.load_balancers import find_balanced_nodes
 from gxsim.simulation.dependencies.paths import needs_lookup_per_call
 from gxsim.traffic.topology.call_order import expand_calls
-from gxsim.traffic.topology.cgroups import StopCpu, plan_cpu
+from gxsim.traffic.topology.cgroups import CpuPlanner, StopCpu
 from gxsim.traffic.topology.cpu_costs import CalledService, CountedCall
 from gxsim.traffic.topology.cpu_shares import CoreSchedule
 from gxsim.traffic.topology.denials import EACH_CALL, EACH_CONNECTION, CallDenial, HopDenials, ServiceHop, evaluate_hop
@@ -51,7 +51,6 @@ from gxsim.util.kernels.uptime import Windows
 MAX_TRACKED_CONNECTIONS = 256  # assumed: connections tracked per node; more would spread the load slightly more evenly
 RESOLVER_TIMEOUT_S = 10.0  # two attempts of 5 s: resolv.conf(5)
 NOT_A_HOST = -1  # the `host_column` of a node that does not host the edge
-# LabelNodeExcludeBalancers in k8s.io/api core/v1; kubeadm sets it on control-plane nodes.
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -88,10 +87,10 @@ class RouteStop:
     name: str
     station: Station
     endpoints: EndpointHistory
-    edge: Edge | None
+    edge: Edge | None = None
     host_column: NDArray
     cpu: StopCpu | None = None
-    writable: Mapping[int, Windows]
+    writable: Mapping[int, Windows] = field(default_factory=dict)
     dependencies_up: Mapping[int, Windows] = field(default_factory=dict)
     denied_dependencies: tuple[CallDenial, ...] = ()
     is_pool: bool = False
@@ -148,21 +147,14 @@ class RouteStop:
     @property
     def server_schedules(self) -> Sequence[CoreSchedule] | None:
         """The (time, pooled connections) pairs of each pod. None if these are constant."""
-        sizes, replicas = self.pool_sizes, self.endpoints.replicas
+        sizes = self.pool_sizes
         if sizes is None or not sizes.accepted.is_configured:
             return None
-        lifetimes = (
-            (sizes.times_s >= begin_s) & (sizes.times_s < end_s)
-            for begin_s, end_s in zip(replicas.begin_s, replicas.end_s, strict=True)
-        )
+        lifetimes = self.endpoints.replicas.is_alive(sizes.times_s).T
         return [
             list(zip(sizes.times_s[is_alive].tolist(), sizes.connections[is_alive, replica].tolist(), strict=True))
             for replica, is_alive in enumerate(lifetimes)
         ]
-
-    def total_capacity_s(self, begin_s: NDArray, end_s: NDArray) -> NDArray:
-        """Return each pod's worker-seconds, summed over the intervals from *begin_s* to *end_s*."""
-        return self.capacity_per_interval_s(begin_s, end_s).sum(axis=1)
 
     def capacity_per_interval_s(self, begin_s: NDArray, end_s: NDArray) -> NDArray:
         """Return the (pods, intervals) worker-seconds in each interval from *begin_s* to *end_s*."""
@@ -360,7 +352,7 @@ def plan_traffic(
     routes = build_routes(model, state, paths, stops_by_name)
     stops_by_name |= _limited_pools(model, timeline, stops_by_name)
     stops = tuple(stops_by_name.values())
-    cpu = plan_cpu(timeline, called_services(routes, stops), ConfiguredLoad(model, clock_s), load_factor)
+    cpu = CpuPlanner(timeline, called_services(routes, stops), ConfiguredLoad(model, clock_s), load_factor).plan()
     stops = tuple(dataclasses.replace(stop, cpu=cpu.get(stop.name)) for stop in stops)
     routes = _add_denials(health, routes, stops) if health.denials else routes
     down_s = node_changes_s(timeline)
@@ -422,7 +414,7 @@ def _build_stop(model: Model, health: Health, name: str, *, written: bool) -> Ro
         column[[state.node_index[host] for host in edge.nodes]] = np.arange(len(edge.nodes))
         endpoints = edge_endpoints(timeline, edge)
         station = dataclasses.replace(station, servers=station.threads)  # the CPU of hosts is not simulated
-        return RouteStop(name=name, station=station, endpoints=endpoints, edge=edge, host_column=column, writable={})
+        return RouteStop(name=name, station=station, endpoints=endpoints, edge=edge, host_column=column)
     service = _with_called_ports(health.intrinsic.services[name], health.graph)
     delay_s = model.callers.delay_s(station, headless=service.headless)
     endpoints = service_endpoints(
@@ -442,7 +434,6 @@ def _build_stop(model: Model, health: Health, name: str, *, written: bool) -> Ro
         name=name,
         station=station,
         endpoints=endpoints,
-        edge=None,
         host_column=column,
         writable=writable,
         dependencies_up=dependencies_up,

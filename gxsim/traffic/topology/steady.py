@@ -133,7 +133,6 @@ def _build_empty_stop(model: Model, state: ClusterState, step: str) -> RouteStop
         endpoints=steady_endpoints(no_nodes, no_nodes),
         edge=edge,
         host_column=no_nodes,
-        writable={},
         service=None if edge else get_service_table(state).by_key.get(step),
     )
 

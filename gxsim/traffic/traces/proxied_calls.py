@@ -160,10 +160,8 @@ def _replace_addresses(traces: Traces, backends: _BackendFinder) -> Traces:
         np.column_stack([traces.resource, traces.peer, targets])[spans], axis=0, return_inverse=True
     )
     numbers = {peer: index for index, peer in enumerate(traces.peers)}
-    new_peers, replacements = (
-        [],
-        defaultdict[tuple[TelemetryResource, TelemetryResource | Peer], dict[Peer, None]](dict),
-    )
+    new_peers = []
+    replacements = defaultdict[tuple[TelemetryResource, TelemetryResource | Peer], dict[Peer, None]](dict)
     for resource, peer, target in keys.tolist():
         caller, address = traces.resources[resource], traces.peers[peer]
         resolved = backends.resolve_address(caller, address, _get_target(traces, target))

@@ -8,17 +8,15 @@ from numpy.typing import NDArray
 from gxsim.kube.state.timeline import Timeline
 from gxsim.model.spec.rates import profile_changes_s, rate_change_times_s, request_rates, trace_request_times_s
 from gxsim.model.spec.users import Edge, Population
-from gxsim.traffic.topology.dns import cached_dns_record, entry_node_changes, resolve_cached
-from gxsim.traffic.topology.load_balancers import SPREAD_DRAW, pick_entry_nodes, route_spreads
+from gxsim.traffic.topology.dns import entry_node_changes, resolve_cached
+from gxsim.traffic.topology.load_balancers import SPREAD_DRAW, find_load_balancer, pick_entry_nodes, route_spreads
 from gxsim.traffic.topology.routes import TrafficPlan
 from gxsim.util.kernels.keyed import draw_salt, uniforms
 from gxsim.util.kernels.ratelimit import LimitZone, RateLimit, limit_requests
 from gxsim.util.kernels.uptime import within
 from gxsim.util.rng import Streams
 
-REQUESTS_PER_BLOCK = (
-    16_384  # approximate number of requests drawn together; blocks do not depend on how time is chunked
-)
+REQUESTS_PER_BLOCK = 16_384  # about so many are drawn together; blocks do not depend on how time is chunked
 ATTEMPT_BITS = 4  # low bits of a request ID that count the user's earlier attempts
 
 
@@ -56,7 +54,7 @@ class RequestSource:
         self.salt = draw_salt(streams.take(f"{name}/clients"))
         caches = streams.take(f"{name}/caches")
         self.phases = caches.random(self.population.clients)
-        dns = cached_dns_record(plan, population)
+        dns = None if find_load_balancer(plan, population) else plan.model.dns  # a load balancer has a stable IP
         self.ttl_s = np.full(self.population.clients, dns.ttl_s if dns else 0.0)
         if dns is not None and dns.overstaying:
             self.ttl_s[caches.random(self.population.clients) < dns.overstaying] = max(dns.ttl_s, dns.overstay_s)
@@ -141,12 +139,11 @@ class RequestSource:
         """Draw the sorted send times from *begin_s* to *end_s*, by thinning a Poisson process at the peak rate."""
         inside = self.edges[(self.edges > begin_s) & (self.edges < end_s)]
         profile_steps = profile_changes_s(self.population, self.clock_s, begin_s, end_s)
-        peak = float(self._rate(np.concatenate([[begin_s], inside, profile_steps])).max())
+        peak = float(
+            request_rates(self.population, np.concatenate([[begin_s], inside, profile_steps]), self.clock_s).max()
+        )
         count = int(self.rng.poisson(peak * (end_s - begin_s)))
         times_s = np.sort(self.rng.random(count)) * (end_s - begin_s) + begin_s
         if len(self.edges) or self.population.profile:
-            times_s = times_s[self.rng.random(count) * peak < self._rate(times_s)]
+            times_s = times_s[self.rng.random(count) * peak < request_rates(self.population, times_s, self.clock_s)]
         return times_s
-
-    def _rate(self, times_s: NDArray) -> NDArray:
-        return request_rates(self.population, times_s, self.clock_s)

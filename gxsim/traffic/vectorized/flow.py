@@ -83,8 +83,8 @@ class VectorizedEngine:
         self.network = NetworkDelays(
             plan, LinkFaults(plan.degradations, draw_salt(streams.take("traffic/links"))), self.slots
         )
-        self.route_salt = draw_salt(streams.take("traffic/routes"))
-        self.intake = RequestIntake(plan, sources, self.network, self.route_salt, slot_edges_s)
+        route_salt = draw_salt(streams.take("traffic/routes"))
+        self.intake = RequestIntake(plan, sources, self.network, route_salt, slot_edges_s)
         assert plan.order is not None
         self.order = plan.order
 
@@ -367,9 +367,8 @@ class RequestIntake:
         Each batch comes with a mask of the requests that pass the rate limit.
         """
         for population, source in enumerate(self.sources):
-            yield from self._batches_by_route(
-                population, source, source.requests_before(min(until_s, float(self.slot_edges_s[-1]))), tally
-            )
+            sent = source.requests_before(min(until_s, float(self.slot_edges_s[-1])))
+            yield from self._batches_by_route(population, source, sent, tally)
 
     def _batches_by_route(
         self, population: int, source: RequestSource, sent: SentRequests, tally: RequestCounts
@@ -380,15 +379,12 @@ class RequestIntake:
         """
         key = self._count_keys(sent.times_s, population)
         route_index = pick_routes(self.salt, self.shares, sent.ident)
-        tally.count_sent(route_index * tally.keys + key)
+        tally.count_sent(route_index, key)
         needs_client = bool(self.limits) or len(source.answers[0]) > 1
         client = source.pick_clients(sent.ident) if needs_client else np.zeros(len(key), np.int64)
         node = source.entry_nodes(sent, client, route_index)
         reached_s = self.ways.from_users(population, node, sent.times_s, route_index, sent.ident)
-        passes, held_s = self._apply_rate_limits(
-            source, route_index, client, node, reached_s, may_overtake=bool(self.ways.link_faults)
-        )
-        tally.count_attempts(key)
+        passes, held_s = self._apply_rate_limits(source, route_index, client, node, reached_s)
         order = np.argsort(route_index.astype(np.int16), kind="stable")  # numpy uses radix sort for 16-bit integers
         ends = np.cumsum(np.bincount(route_index, minlength=len(self.shares)))
         for route, rows in enumerate(np.split(order, ends[:-1])):
@@ -415,24 +411,14 @@ class RequestIntake:
         return slot + population * self.slots
 
     def _apply_rate_limits(
-        self,
-        source: RequestSource,
-        route_index: NDArray,
-        client: NDArray,
-        node: NDArray,
-        reached_s: NDArray,
-        *,
-        may_overtake: bool,
+        self, source: RequestSource, route_index: NDArray, client: NDArray, node: NDArray, reached_s: NDArray
     ) -> tuple[NDArray, NDArray]:
-        """Return whether the rate limit of its route's edge admits each request, and its delay in seconds.
-
-        *may_overtake* means that network faults can reorder the requests, so *reached_s* has to be sorted.
-        """
+        """Return whether the rate limit of its route's edge admits each request, and its delay in seconds."""
         passes, held_s = np.ones(len(route_index), bool), np.zeros(len(route_index))
         for name, edge in self.limits.items():
             arrives = ~self.plan.is_node_down(node, reached_s) & (reached_s < np.inf)
             rows = np.flatnonzero(self.limited[name][route_index] & arrives)
-            if may_overtake:
+            if self.ways.link_faults:  # they can reorder the requests
                 rows = rows[np.argsort(reached_s[rows], kind="stable")]
             passes[rows], held_s[rows] = source.apply_rate_limit(edge, client[rows], node[rows], reached_s[rows])
         return passes, held_s

@@ -91,9 +91,8 @@ class NetworkDelays:
         connected = np.flatnonzero(replica >= 0)
         replicas = stage.stop.endpoints.replicas
         ends = (replicas.node[replica[connected]], replicas.pod[replica[connected]])
-        return connected[
-            self.link_faults.is_severed(at_s[connected], (caller[0][connected], caller[1][connected]), ends)
-        ]
+        callers = (caller[0][connected], caller[1][connected])
+        return connected[self.link_faults.is_severed(at_s[connected], callers, ends)]
 
     def locate(self, batch: RequestBatch, outwards: int = 0) -> ProcessLocations:
         """Return the node and pod rows of each request's innermost visit, or of the one so many callers *outwards*."""

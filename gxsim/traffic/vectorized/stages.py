@@ -71,7 +71,7 @@ class StopState:
         station = self.stop.station
         services_s = keyed_service_times(
             self.salts.service,
-            concat_column(batches, "ident"),
+            _concat_column(batches, "ident"),
             station.service_time_s,
             scv=station.scv,
             distribution=station.distribution,
@@ -112,7 +112,7 @@ def build_stop_state(plan: TrafficPlan, stop_index: int, streams: Streams, slot_
     if station.changes:
         rng = streams.take(f"traffic/changes/{stop.name}")
         queues.disrupted = [
-            build_disrupted_queue(stop, replica, rng, float(slot_edges_s[-1])) for replica in range(replicas)
+            _build_disrupted_queue(stop, replica, rng, float(slot_edges_s[-1])) for replica in range(replicas)
         ]
     if station.balancing == "roundRobin":
         queues.turns = np.zeros(nodes, np.int64)
@@ -169,14 +169,14 @@ def pick_targets(
 # ---- serving visits -------------------------------------------------------------------------------------------------
 
 
-def serve_batches(stage: StopState, batches: list[RequestBatch], until_s: float) -> ServedVisits:
+def _serve_batches(stage: StopState, batches: list[RequestBatch], until_s: float) -> ServedVisits:
     """Serve the calls in *batches* at the Service *stage*, and return those whose outcome is final.
 
     *batches* must hold all calls that arrive before *until_s*.
     """
     if stage.queues.disrupted is not None:
         return _serve_with_changes(stage, batches, until_s)
-    at_s, replica = concat_column(batches, "at_s"), concat_column(batches, "replica")
+    at_s, replica = _concat_column(batches, "at_s"), _concat_column(batches, "replica")
     services = stage.service_times_s(batches)
     starts, departures = _serve_fifo(stage, at_s, services, replica)
     return ServedVisits(
@@ -184,7 +184,7 @@ def serve_batches(stage: StopState, batches: list[RequestBatch], until_s: float)
     )
 
 
-def concat_column(batches: list[RequestBatch], name: str) -> NDArray:
+def _concat_column(batches: list[RequestBatch], name: str) -> NDArray:
     """Concatenate the column *name* of all *batches*.
 
     Do not modify the result: a single batch's column is not copied.
@@ -198,17 +198,18 @@ def concat_column(batches: list[RequestBatch], name: str) -> NDArray:
 def _serve_with_changes(stage: StopState, batches: list[RequestBatch], until_s: float) -> ServedVisits:
     """Serve calls at a Service whose threads pause, crash or change in number. Return those done before *until_s*."""
     assert stage.queues.disrupted is not None
-    at_s, replica, ident = (concat_column(batches, name) for name in ("at_s", "replica", "ident"))
+    at_s, replica, ident = (_concat_column(batches, name) for name in ("at_s", "replica", "ident"))
     services = stage.service_times_s(batches)
     left = []
     for index, disrupted in enumerate(stage.queues.disrupted):
         rows = np.flatnonzero(replica == index)
         rows = rows[np.lexsort((ident[rows], at_s[rows]))]
         arriving = make_customers(ident[rows], at_s[rows], services[rows])
-        left.append(disrupted.advance(arriving, _serve_until_s(stage, index, until_s)))
+        has_ended = stage.stop.endpoints.replicas.end_s[index] <= until_s  # so it gets no more calls
+        left.append(disrupted.advance(arriving, np.inf if has_ended else until_s))
     stage.queues.in_flight += batches
     records = np.concatenate(left)
-    finished, position = take_finished(stage, records["ident"])
+    finished, position = _take_finished(stage, records["ident"])
     records = records[position]
     begun = np.where(np.isnan(records["begun"]), records["departure"], records["begun"])
     services = np.where(records["lost"], records["departure"] - begun, records["service"])
@@ -221,12 +222,7 @@ def _serve_with_changes(stage: StopState, batches: list[RequestBatch], until_s: 
     )
 
 
-def _serve_until_s(stage: StopState, replica: int, until_s: float) -> float:
-    """Return how far to simulate the pod *replica*: to *until_s*, or inf if it ends by then and gets no more calls."""
-    return np.inf if stage.stop.endpoints.replicas.end_s[replica] <= until_s else until_s
-
-
-def take_finished(stage: StopState, idents: NDArray) -> tuple[list[RequestBatch], NDArray]:
+def _take_finished(stage: StopState, idents: NDArray) -> tuple[list[RequestBatch], NDArray]:
     """Remove the calls with the request IDs *idents* from those in flight at the Service *stage*.
 
     Return their batches, and the index of each call in *idents*.
@@ -263,7 +259,7 @@ def _serve_fifo(stage: StopState, at_s: NDArray, services: NDArray, replica: NDA
     return starts, departures
 
 
-def build_disrupted_queue(
+def _build_disrupted_queue(
     stop: RouteStop, replica: int, rng: np.random.Generator, horizon_s: float
 ) -> DisruptedStation:
     """Build the queue of one pod with the pauses, crashes and thread changes that the Model schedules for it.
@@ -325,14 +321,14 @@ def serve(stage: StopState, until_s: float, tally: RequestCounts) -> list[Depart
         if now.any():
             due.append(batch.where(now))
     stage.queues.inbox = later
-    return _count_departures(stage, serve_batches(stage, due, until_s), tally) if due or stage.queues.in_flight else []
+    return _count_departures(stage, _serve_batches(stage, due, until_s), tally) if due or stage.queues.in_flight else []
 
 
 def _count_departures(stage: StopState, ended: ServedVisits, tally: RequestCounts) -> list[Departures]:
     """Count the finished calls *ended* in *tally*, and return them by batch. A call that outlasts its pod is lost."""
     if not ended.batches:
         return []
-    at_s, replica = concat_column(ended.batches, "at_s"), concat_column(ended.batches, "replica")
+    at_s, replica = _concat_column(ended.batches, "at_s"), _concat_column(ended.batches, "replica")
     starts, departures, services = ended.starts, ended.departures, ended.services
     ends = stage.stop.endpoints.replicas.end_s[replica]
     rejected = np.isnan(starts)
@@ -345,7 +341,9 @@ def _count_departures(stage: StopState, ended: ServedVisits, tally: RequestCount
         starts = np.minimum(starts, departures)
         services = departures - starts
     lost = interrupted | ended.lost
-    _add_time_in_system(stage, at_s, departures)
+    # For the check of Little's law.
+    stage.queues.present_s += float((departures - at_s).sum())
+    stage.queues.rounding_s += ROUNDINGS * np.finfo(float).eps * len(departures) * float(departures.max(initial=0.0))
     tally.count_work(stage.number, replica, services, departures)
     past, finished = 0, []
     for batch in ended.batches:
@@ -357,12 +355,3 @@ def _count_departures(stage: StopState, ended: ServedVisits, tally: RequestCount
         tally.shift_work(stage.number, batch.replica, batch.key, starts[part], departures[part], services[part])
         finished.append(Departures(batch, departures[part], {LOST: lost[part], FULL: rejected[part]}))
     return finished
-
-
-def _add_time_in_system(stage: StopState, at_s: NDArray, left_s: NDArray) -> None:
-    """Add the time from *at_s* to *left_s* that calls spent at the Service *stage*, for the Little's law check.
-
-    Its rounding error is tracked too.
-    """
-    stage.queues.present_s += float((left_s - at_s).sum())
-    stage.queues.rounding_s += ROUNDINGS * np.finfo(float).eps * len(left_s) * float(left_s.max(initial=0.0))

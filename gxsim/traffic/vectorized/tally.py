@@ -75,8 +75,9 @@ class RequestCounts:
         self.steps = [np.zeros((len(route.stops), 4, keys)) for route in plan.routes]
         self.replicas = [np.zeros((4, len(stop.endpoints.replicas.node), keys)) for stop in plan.stops]
         self.busy_s = [np.zeros(len(stop.endpoints.replicas.node)) for stop in plan.stops]
-        self.held_s = [np.zeros((len(stop.endpoints.replicas.node), keys)) for stop in plan.stops if stop.station.holds]
-        self.held = {stop_index: position for position, stop_index in enumerate(_holding_stops(plan))}
+        holding = [index for index, stop in enumerate(plan.stops) if stop.station.holds]
+        self.held_s = [np.zeros((len(plan.stops[index].endpoints.replicas.node), keys)) for index in holding]
+        self.held = {stop_index: position for position, stop_index in enumerate(holding)}
         self.moved_s = [np.zeros((len(stop.endpoints.replicas.node), len(edges_s))) for stop in plan.stops]
         self.moved_visits = [np.zeros_like(moved_s) for moved_s in self.moved_s]
         self.unserved = [np.zeros(keys, np.int64) for _ in plan.stops]
@@ -84,15 +85,9 @@ class RequestCounts:
         self.warm_s = [np.full(len(stop.endpoints.replicas.node), np.inf) for stop in plan.stops]
         self.last_s = [np.zeros(len(stop.endpoints.replicas.node)) for stop in plan.stops]
 
-    def count_sent(self, cell: NDArray) -> None:
-        """Count requests that are sent for the first time.
-
-        *cell* holds each one's flat index into the array ``sent``.
-        """
-        self.sent += np.bincount(cell, minlength=self.sent.size).reshape(self.sent.shape)
-
-    def count_attempts(self, key: NDArray) -> None:
-        """Count first tries and retries. *key* has the counter index (population and reporting interval) of each."""
+    def count_sent(self, route: NDArray, key: NDArray) -> None:
+        """Count requests that are sent for the first time, by the index of their *route* and their counter *key*."""
+        self.sent += np.bincount(route * self.keys + key, minlength=self.sent.size).reshape(self.sent.shape)
         self.attempts += np.bincount(key, minlength=self.keys)
 
     def count_misses(self, stop: int, key: NDArray, is_listed: NDArray) -> None:
@@ -180,8 +175,3 @@ class RequestCounts:
             capacity_s = stop.initial_servers * (np.minimum(last_s, replicas.end_s) - replicas.begin_s).clip(min=0.0)
             if (busy_s > capacity_s * (1 + 1e-9) + 1e-9).any():
                 raise InvariantError(f"{stop.name} works more than its servers can")
-
-
-def _holding_stops(plan: TrafficPlan) -> list[int]:
-    """List the indices of the Services and pools whose threads or connections stay busy during downstream calls."""
-    return [index for index, stop in enumerate(plan.stops) if stop.station.holds]

@@ -15,9 +15,8 @@ def commit_latency(delays_s: NDArray, up: NDArray, *, persist_s: NDArray | float
     writes_s = np.broadcast_to(persist_s, voters)
     is_leader = np.eye(voters, dtype=bool)
     first_s = writes_s[:, None] if leader_writes_first else np.zeros((voters, 1))  # before a leader sends
-    answers_s = (
-        np.where(is_leader, writes_s - first_s, delays_s + delays_s.T + writes_s) + first_s
-    )  # (leader, follower)
+    # The shape is (leader, follower).
+    answers_s = np.where(is_leader, writes_s - first_s, delays_s + delays_s.T + writes_s) + first_s
     reached_s = np.where(up[..., None, :], answers_s, np.inf)
     majority_s = np.sort(reached_s, axis=-1)[..., voters // 2]
     return np.where(up, majority_s, np.inf)

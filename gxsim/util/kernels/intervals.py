@@ -6,9 +6,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 Changes = tuple[NDArray, NDArray, NDArray]  # times_s, rows, values; each sorted by time
-MIN_SHORTCUT_SIZE = (
-    1000  # array size from which checking for a shortcut costs little compared with the work it may save
-)
+MIN_SHORTCUT_SIZE = 1000  # of an array; from here on, checking for a shortcut costs little beside the work it may save
 
 
 def combine(changes: list[Changes], blanks: list[float]) -> tuple[NDArray, NDArray, NDArray]:

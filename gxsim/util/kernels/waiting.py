@@ -1,4 +1,4 @@
-"""Closed-form queueing results: Erlang B and C, and the mean wait of M/M/c, M/G/1 and, approximately, G/G/c."""
+"""Closed-form queueing results: Erlang B and C, and the mean wait of M/M/c, M/G/1 and, approximately, M/G/c."""
 
 import math
 
@@ -24,20 +24,17 @@ def erlang_c(servers: int, offered_load: float) -> float:
     return servers * blocked / (servers - offered_load * (1 - blocked))
 
 
-def mean_wait(
-    servers: int, *, arrival_rate: float, service_time_s: float, scv: float = 1.0, gaps_scv: float = 1.0
-) -> float:
+def mean_wait(servers: int, *, arrival_rate: float, service_time_s: float, scv: float = 1.0) -> float:
     """Return the mean wait in seconds; inf if the station is saturated.
 
-    *scv* and *gaps_scv* are the squared coefficients of variation of service and interarrival times. The result is
-    exact for M/M/c and M/G/1 (Pollaczek-Khinchine). Otherwise it is the Allen-Cunneen approximation, which scales the
-    M/M/c wait by their mean.
+    *scv* is the squared coefficient of variation of service times. The result is exact for M/M/c and M/G/1
+    (Pollaczek-Khinchine). Otherwise it is the Allen-Cunneen approximation.
     """
     offered_load = arrival_rate * service_time_s
     if offered_load >= servers:
         return math.inf
     wait_s = erlang_c(servers, offered_load) * service_time_s / (servers - offered_load)
-    return wait_s * (gaps_scv + scv) / 2
+    return wait_s * (1 + scv) / 2
 
 
 def approximate_erlang_c(servers: NDArray, utilisation: NDArray) -> NDArray:

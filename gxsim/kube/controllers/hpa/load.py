@@ -11,7 +11,7 @@ from msgspec import Struct, structs
 from numpy.typing import NDArray
 
 from gxsim.kube.controllers.hpa.steady_state import container_share, watched_bytes
-from gxsim.kube.demand.containers import cpu_request_milli, long_running_containers
+from gxsim.kube.demand.containers import long_running_containers, total_request
 from gxsim.kube.demand.supply import NO_ROW, CpuModel
 from gxsim.kube.demand.visit_cpu import MeasuredVisits, VisitCpu, derive_visit_cpu
 from gxsim.kube.demand.workloads import CpuDemand, WatchedMemory, WorkloadDemand, get_demand
@@ -346,7 +346,7 @@ def _constant_load(
     for metric in hpa.metrics:
         if not metric.is_cpu:
             unknown.append(f"{metric.name} cannot be derived from CPU usage")
-        elif metric.target_type == UTILIZATION and not cpu_request_milli(template, metric.container):
+        elif metric.target_type == UTILIZATION and not total_request(template, "cpu", metric.container):
             unknown.append(NO_REQUEST)
         elif not container_share(entry, template, metric):
             unknown.append(f"CPU usage of container {metric.container} is unknown")
@@ -383,7 +383,7 @@ def _cpu_problem(metric: HpaMetric, steps: tuple[ServiceLoad, ...], template: Po
     """Explain why a CPU *metric* cannot be derived from the request rate, or return an empty string."""
     if not steps:
         return "its CPU usage is unknown, and no path in the Model reaches its pods"
-    if metric.target_type == UTILIZATION and not cpu_request_milli(template, metric.container):
+    if metric.target_type == UTILIZATION and not total_request(template, "cpu", metric.container):
         return NO_REQUEST
     if not all(step.cpu_time_s for step in steps):
         return "CPU per request is unknown; set cpuTime on its station"

@@ -62,10 +62,8 @@ class NodeLifecycle:
         self.zone_keys = [_zone_key(node) for node in state.nodes]
         codes = {name: code for code, name in enumerate(dict.fromkeys(self.zone_keys))}
         self._zone_names, self._zone_codes = list(codes), np.array([codes[name] for name in self.zone_keys], np.intp)
-        self._nodes, self._tainted = (
-            NodeLogCursor(),
-            set[int](),
-        )  # _tainted: nodes with a NoExecute taint at the last pass
+        self._nodes = NodeLogCursor()
+        self._tainted = set[int]()  # nodes with a NoExecute taint at the last pass
         self._counts_for_zone, self._label_revision = np.empty(0, bool), -1
         self._degradations_seen = -1
 

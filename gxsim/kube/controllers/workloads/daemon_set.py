@@ -25,6 +25,7 @@ from gxsim.model.k8s.control_plane import ControlPlane
 from gxsim.model.k8s.node import Taint
 from gxsim.model.k8s.pod import PodTemplate, Toleration, is_tolerated
 from gxsim.model.k8s.selectors import NodeSelector, NodeSelectorTerm, Requirement
+from gxsim.util.grouping import group_by
 
 TOLERATED = (  # Added to every daemon pod (daemonset_util.go), so that a node failure does not evict it.
     ("node.kubernetes.io/not-ready", "NoExecute"),
@@ -141,9 +142,7 @@ class DaemonSet:
 
     def _pods_by_node(self, state: ClusterState, pods: Iterable[int]) -> dict[int, list[int]]:
         """Group DaemonSet *pods* by their target node, which is stored as their ordinal."""
-        by_node: dict[int, list[int]] = {}
-        for pod in pods:
-            by_node.setdefault(int(state.pod_ordinal[pod]), []).append(pod)
+        by_node = dict(group_by(pods, lambda pod: int(state.pod_ordinal[pod])))
         return by_node
 
     def _pods_to_delete(

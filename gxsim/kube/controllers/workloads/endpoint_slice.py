@@ -31,10 +31,8 @@ class EndpointSlice:
     """Publishes the readiness of each pod behind a Service, except for finished pods and pods without an IP."""
 
     def __init__(self, state: ClusterState) -> None:
-        self._pods, self._applied = (
-            state.records.get_or_create(PublishedPods),
-            state.records.get_or_create(AppliedObjects),
-        )
+        self._pods = state.records.get_or_create(PublishedPods)
+        self._applied = state.records.get_or_create(AppliedObjects)
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
         """Publish the endpoint state of the changed pods, or of all pods after a Service changed.

@@ -27,9 +27,8 @@ class JobQueue:
     owners: LogCursor = field(default_factory=LogCursor)
     due_s: dict[int, float] = field(default_factory=dict)
     failures: dict[int, int] = field(default_factory=dict)  # Consecutive syncs in which a pod was rejected.
-    failure_events: dict[int, Event] = field(
-        default_factory=dict
-    )  # The last rejection, once the back-off is at its maximum.
+    # The last rejection, once the back-off is at its maximum.
+    failure_events: dict[int, Event] = field(default_factory=dict)
     # The pod counts last written to the status, and when.
     written: dict[int, tuple[tuple[int, ...], float]] = field(default_factory=dict)
 

@@ -177,12 +177,10 @@ class PodTopologySpread(PodFilter, PodScore):
         self._profile = handle.profile
         self._layouts: dict[Hashable, tuple[tuple[DomainLayout, ...], NDArray[np.bool_] | None]] = {}
         self._distinct: dict[Hashable, DomainLayout] = {}
-        self._selected: dict[
-            Hashable, dict[tuple[DomainLayout, ...], SelectorCounts]
-        ] = {}  # Keyed by (namespace, selector).
-        self._last: tuple[Hashable, SpreadState] | None = (
-            None  # Helps StatefulSets, whose pods each have their own demand.
-        )
+        # Keyed by (namespace, selector).
+        self._selected: dict[Hashable, dict[tuple[DomainLayout, ...], SelectorCounts]] = {}
+        # Helps StatefulSets, whose pods each have their own demand.
+        self._last: tuple[Hashable, SpreadState] | None = None
 
     def forget(self) -> None:
         """Drop all cached layouts and tallies."""
