@@ -30,8 +30,7 @@ from gxsim.traffic.topology.link_faults import LinkFaults
 from gxsim.traffic.topology.routes import plan_traffic
 from gxsim.traffic.vectorized.arrivals import RequestSource
 from gxsim.traffic.vectorized.batches import OpenVisits, RequestBatch
-from gxsim.traffic.vectorized.flow import RequestIntake, VectorizedEngine
-from gxsim.traffic.vectorized.network_delays import NetworkDelays
+from gxsim.traffic.vectorized.flow import NetworkDelays, RequestIntake, VectorizedEngine
 from gxsim.traffic.vectorized.stages import build_stop_state, serve
 from gxsim.traffic.vectorized.tally import ANSWERED, CAUSES, EDGE_DOWN, FULL, RATE_LIMITED, VISITS, RequestCounts
 from gxsim.util.kernels.histogram import BINS, bin_indices, quantile

@@ -6,11 +6,10 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.kube.datastores.catalog import identify_datastore
-from gxsim.kube.kubelet.writable import writable_windows
 from gxsim.kube.state.degradation import OUTSIDE
 from gxsim.kube.state.timeline import Timeline
 from gxsim.traffic.topology.endpoints import ReplicaLifetimes
-from gxsim.util.kernels.uptime import Windows
+from gxsim.util.kernels.uptime import ALWAYS, Windows, windows_from_steps
 
 
 def replica_writable_windows(timeline: Timeline, replicas: ReplicaLifetimes) -> Mapping[int, Windows]:
@@ -46,3 +45,11 @@ def window_edges_s(windows_by_key: Mapping[int, Windows]) -> NDArray:
     """Return the sorted, finite start and end times of all windows in *windows_by_key*."""
     edges = np.concatenate([np.empty(0), *(windows.ravel() for windows in windows_by_key.values())])
     return np.unique(edges[np.isfinite(edges)])
+
+
+def writable_windows(timeline: Timeline, node: str) -> Windows:
+    """Return the time windows in which the disk and local volumes of *node* were writable."""
+    times_s, values = timeline.levels("writable", node)
+    if len(times_s) == 0:
+        return ALWAYS
+    return windows_from_steps(np.append(0.0, times_s), np.append(1.0, values) > 0)

@@ -6,7 +6,6 @@ import pytest
 from gxsim.errors import ScenarioError
 from gxsim.kube.datastores.catalog import identify_datastore
 from gxsim.kube.kubelet.full_disk import MIN_FREE_BYTES
-from gxsim.kube.kubelet.writable import writable_windows
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import ClusterState
 from gxsim.kube.state.timeline import Timeline
@@ -23,6 +22,7 @@ from gxsim.simulation.results.disks import disk_table, full_disk_table
 from gxsim.simulation.simulator import Simulation
 from gxsim.simulation.storage.contents import initial_disk_contents
 from gxsim.simulation.storage.disk_levels import disk_levels
+from gxsim.traffic.topology.read_only import writable_windows
 from gxsim.util.kernels.uptime import ALWAYS
 from gxsim.util.rng import Streams
 from tests.support import builders

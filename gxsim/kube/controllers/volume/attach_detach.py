@@ -288,11 +288,8 @@ class VolumeHolders:
         state, node = self.state, int(self.state.pod_node[pod])
         template = state.template_of(pod)
         volumes = self._volumes.attachable_volumes(state, template) if template.claims else []
-        names = [name for name in volumes if self._is_exclusive(name)]
+        names = [name for name in volumes if is_exclusive(self.state.storage.volumes[name])]
         other = next((self.nodes[name] for name in names if self.nodes.get(name, node) != node), None)
         if other is None:
             self.nodes |= dict.fromkeys(names, node)
         return other
-
-    def _is_exclusive(self, name: str) -> bool:
-        return is_exclusive(self.state.storage.volumes[name])

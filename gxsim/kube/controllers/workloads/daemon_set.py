@@ -142,8 +142,7 @@ class DaemonSet:
 
     def _pods_by_node(self, state: ClusterState, pods: Iterable[int]) -> dict[int, list[int]]:
         """Group DaemonSet *pods* by their target node, which is stored as their ordinal."""
-        by_node = dict(group_by(pods, lambda pod: int(state.pod_ordinal[pod])))
-        return by_node
+        return dict(group_by(pods, lambda pod: int(state.pod_ordinal[pod])))
 
     def _pods_to_delete(
         self, state: ClusterState, owner: int, node: int, pods: Iterable[int], now: float, *, should_stay: bool
