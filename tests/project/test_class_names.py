@@ -11,7 +11,7 @@ DEFINED_TWICE = set(
     Cluster Colocation ConfiguredLoad Container ContainerStatus Decision DemandCache DiskContents
     Drawing EndpointAddress EndpointSlice FailureKey FieldChange FieldSetting Finding Frame Framework
     Fullness Increment Kubelet LabelSelector Level Levels Link LoadBalancer Member Node NodeAffinity
-    NodeCpu NodeLoad NodeMemory NodeSelector NodeSelectorTerm ObjectChange Observations Obstacle Origin
+    NodeCpu NodeLoad NodeSelector NodeSelectorTerm ObjectChange Observations Obstacle Origin
     OwnerReference PDBStatus Pause PeerWork Peers Plugin Pod PodAffinity PodAffinityTerm PodDisruptionBudget
     PodStatus PriorityClass Probe Prometheus Recommendation Rejection Release Replay Replicas Replication
     Reply Resize Resized RunSummary Score ScoringStrategy Screen Server Service ServicePort Situation Skew
