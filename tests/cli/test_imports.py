@@ -83,7 +83,8 @@ UNUSED_BY_SIZE = (
 # The same for ``place``, if every pod fits.
 UNUSED_BY_PLACE = (
     "analysis.fit.placement.scattered_capacity",
-    "analysis.fit",
+    "analysis.fit.checker",
+    "analysis.fit.sampling",
     "analysis.failures.targets.importance",
     "simulation.simulator",
 )
