@@ -11,12 +11,11 @@ from gxsim.loader.apply.pod_security import SUBJECT as POD_SECURITY
 from gxsim.loader.case import Case, admit_manifests
 from gxsim.loader.files.bundled_files import read_bundled
 from gxsim.loader.files.documents import Document
-from gxsim.loader.files.problems import raise_if_any_left_out
+from gxsim.loader.files.problems import note_rejection, raise_if_any_left_out
 from gxsim.loader.files.reader import read_documents
-from gxsim.loader.objects.precedence import identity_of
 from gxsim.loader.scenario.kinds import attribute_errors_to
 from gxsim.loader.scenario_apply_checks import check_changes
-from gxsim.model.base.notes import ASSUMED, LEFT_OUT, GapReason, NoGap, Note
+from gxsim.model.base.notes import ASSUMED, LEFT_OUT, GapReason, Note
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.spec.fault import Fault
 
@@ -97,7 +96,7 @@ def _without_known_namespaces(objects: Cluster, documents: Sequence[Document], b
 
     Namespaces that *documents* define with a Namespace object are kept.
     """
-    described = {key[3] for key in map(identity_of, documents) if key and key[1] == "Namespace"}
+    described = {key[3] for document in documents if (key := document.identity) and key[1] == "Namespace"}
     kept = {name for cluster in before for name in cluster.namespaces} - described
     return replace(
         objects, namespaces={name: labels for name, labels in objects.namespaces.items() if name not in kept}
@@ -106,8 +105,8 @@ def _without_known_namespaces(objects: Cluster, documents: Sequence[Document], b
 
 def _with_created(case: Case, earlier: Iterable[Sequence[Document]]) -> list[Document]:
     """Return the objects of *case* plus those that the *earlier* files create."""
-    present = set(map(identity_of, case.objects))
-    return [*case.objects, *(document for file in earlier for document in file if identity_of(document) not in present)]
+    present = {document.identity for document in case.objects}
+    return [*case.objects, *(document for file in earlier for document in file if document.identity not in present)]
 
 
 def _drop_rejected_updates(
@@ -116,17 +115,7 @@ def _drop_rejected_updates(
     """Return *documents* without the updates to *present* objects that the API server rejects, and a note for each."""
     objects = [document for document in documents if isinstance(document.value, dict)]
     rejected = {update.document: update for update in find_rejected_updates(present, [*present, *objects]).values()}
-    notes = [
-        Note(
-            category=LEFT_OUT,
-            subject=update.subject,
-            reason=update.why,
-            source=document.source,
-            first=True,
-            no_gap=NoGap.AS_IN_CLUSTER,
-        )
-        for document, update in rejected.items()
-    ]
+    notes = [note_rejection(update.subject, update.why, document.source) for document, update in rejected.items()]
     if strict:
         raise_if_any_left_out(notes)
     return [document for document in documents if document not in rejected], notes
@@ -137,17 +126,13 @@ def _with_priority_classes(case: Case, documents: Sequence[Document], files: Ite
 
     The run checks whether each class exists by the time its pod is created.
     """
-    specs = (obj.get("spec") for obj in (document.value for document in documents) if _kind(obj) == "Pod")
+    specs = (document.value.get("spec") for document in documents if document.kind == "Pod")
     named = {str(spec.get("priorityClassName")) for spec in specs if isinstance(spec, dict)}
     named -= {priority_class.name for priority_class in case.cluster.priority_classes}
     classes = [
         document
         for file in files
         for document in file
-        if file is not documents and (key := identity_of(document)) and key[1] == "PriorityClass" and key[3] in named
+        if file is not documents and (key := document.identity) and key[1] == "PriorityClass" and key[3] in named
     ]
     return replace(case, objects=(*case.objects, *classes))
-
-
-def _kind(value: object) -> object:
-    return value.get("kind") if isinstance(value, dict) else None

@@ -35,6 +35,8 @@ from gxsim.loader.objects.precedence import is_from_server, is_live
 from gxsim.model.k8s.snapshot_header import VALIDATED
 from gxsim.util.nested_fields import mapping_at
 from gxsim.util.sharing import SharedResults
+lazy from gxsim.kube.apiserver.validate import validate_object
+lazy from gxsim.kube.apiserver.validation.services import taken_node_port_violations
 
 AdmittedSpecs = dict[bytes, Object]  # the pod specs that were admitted in one context, by the written spec as JSON
 _LABEL_KEYS = b"atchLabelKeys"  # matchLabelKeys and mismatchLabelKeys, which copy labels into the spec
@@ -183,15 +185,9 @@ def _default_and_validate(obj: Object, context: AdmissionContext) -> tuple[Objec
     """Return a decodable *obj* with the server's defaults, and its validation violations."""
     try:
         completed = default_and_mutate(obj, context)
-        return completed, _validate(completed)
+        return completed, validate_object(completed)
     except READ_ERRORS as error:
         return obj, explain_read_error(obj, error)
-
-
-def _validate(obj: Object) -> Sequence[FieldError]:
-    from gxsim.kube.apiserver.validate import validate_object  # deferred: the objects of a snapshot are valid
-
-    return validate_object(obj)
 
 
 def _conflicts(obj: Object, context: AdmissionContext) -> Sequence[FieldError]:
@@ -200,8 +196,6 @@ def _conflicts(obj: Object, context: AdmissionContext) -> Sequence[FieldError]:
     Pods of controllers are not checked here, because their controller keeps retrying.
     """
     if obj["kind"] == "Service":
-        from gxsim.kube.apiserver.validation.services import taken_node_port_violations  # deferred as in _validate
-
         return list(taken_node_port_violations(obj, context.taken_node_ports))
     name = (obj["spec"].get("priorityClassName") or "") if obj["kind"] == "Pod" else ""
     missing = missing_priority_class(name, [object_name(priority_class) for priority_class in context.priority_classes])
@@ -232,7 +226,7 @@ def explain_read_error(obj: Object, error: Exception) -> Sequence[FieldError]:
     if isinstance(error, ScenarioError):
         return [FieldError(str(error.path), error.problem, UNDECODABLE)]
     try:
-        problems = find_decoding_errors(obj) or _validate(default_fields(obj))
+        problems = find_decoding_errors(obj) or validate_object(default_fields(obj))
     except READ_ERRORS:
         problems = []
     missing = f"missing field {error}" if isinstance(error, KeyError) else str(error)

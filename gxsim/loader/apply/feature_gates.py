@@ -46,18 +46,18 @@ def drop_gated_fields(cluster: Cluster, model: Model, documents: Sequence[Docume
             for workload in affected
         ]
         cluster = replace(cluster, notes=(*cluster.notes, *notes))
-    return _mark_gated_as_no_effect(_without_job_fields(cluster, model), model, documents)
+    cluster_release = detect_release(model, cluster.nodes)
+    if cluster_release is DEFAULT_RELEASE:
+        return cluster
+    return _mark_gated_as_no_effect(_without_job_fields(cluster, cluster_release), cluster_release, documents)
 
 
 def _find_disabled_rules(cluster: Cluster, cluster_release: ClusterRelease) -> list[VersionRule]:
     return [rule for rule in RULES if not rule.is_enabled(cluster_release.release, cluster.flags)]
 
 
-def _without_job_fields(cluster: Cluster, model: Model) -> Cluster:
+def _without_job_fields(cluster: Cluster, cluster_release: ClusterRelease) -> Cluster:
     """Drop the fields of Job manifests that the cluster's Kubernetes version does not have yet."""
-    cluster_release = detect_release(model, cluster.nodes)
-    if cluster_release is DEFAULT_RELEASE:
-        return cluster
     workloads, notes = list(cluster.workloads), list(cluster.notes)
     for rule in (rule for rule in _find_disabled_rules(cluster, cluster_release) if rule.name in JOB_FIELDS):
         for row, workload in enumerate(workloads):
@@ -93,11 +93,10 @@ JOB_FIELDS = {
 }
 
 
-def _mark_gated_as_no_effect(cluster: Cluster, model: Model, documents: Sequence[Document]) -> Cluster:
+def _mark_gated_as_no_effect(
+    cluster: Cluster, cluster_release: ClusterRelease, documents: Sequence[Document]
+) -> Cluster:
     """Change the notes on unmodelled fields to "no effect" if the cluster's version would drop those fields."""
-    cluster_release = detect_release(model, cluster.nodes)
-    if cluster_release is DEFAULT_RELEASE:
-        return cluster
     dropped: dict[Note, Note] = {}
     for rule in (rule for rule in _find_disabled_rules(cluster, cluster_release) if rule.fields):
         entries = [entry for entry in cluster.unmodelled if entry.field in rule.fields]

@@ -88,16 +88,10 @@ def find_left_out_objects(
 ) -> dict[Key, RejectedUpdate]:
     """Return the new or changed objects of *after* that the loader's *notes* list as rejected."""
     left_out = {note.subject: note for note in notes if note.category == LEFT_OUT and note.first}
-    old = {
-        subject: document.value
-        for document in (before if left_out else ())
-        if (subject := describe_document(document)) in left_out
-    }
-    new = {
-        subject: document
-        for document in (after if left_out else ())
-        if (subject := describe_document(document)) in left_out
-    }
+    if not left_out:
+        return {}
+    old = {subject: document.value for document in before if (subject := describe_document(document)) in left_out}
+    new = {subject: document for document in after if (subject := describe_document(document)) in left_out}
     known = {_api_identity(document) for document in before} if new else set()
     return {
         key[1:]: RejectedUpdate(

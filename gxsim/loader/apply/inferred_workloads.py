@@ -11,6 +11,7 @@ from gxsim.loader.objects.pod_owners import HASH_LABEL, REVISION_LABEL, Key, wor
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.k8s.cluster import POD_REPLACING_KINDS, Cluster, Workload
 from gxsim.model.k8s.pod import Pod
+from gxsim.util.grouping import group_by
 from gxsim.util.units import listed
 
 
@@ -23,10 +24,9 @@ def notes_on_admission_mutations(cluster: Cluster) -> Iterator[Note]:
     manifests = [
         workload for workload in cluster.workloads if not workload.uid and workload.kind in POD_REPLACING_KINDS
     ]
-    pods = defaultdict[str, list[Pod]](list)
-    for pod in cluster.pods if manifests else ():
-        if pod.uid and pod.owner is not None:
-            pods[pod.template.namespace].append(pod)
+    if not manifests:
+        return
+    pods = group_by((pod for pod in cluster.pods if pod.uid and pod.owner), lambda pod: pod.template.namespace)
     for workload in manifests:
         if workload.selector is None or (workload.live and workload.live.template is not workload.template):
             continue
@@ -109,7 +109,8 @@ def _pods_by_workload(cluster: Cluster, workloads: Sequence[Workload]) -> dict[K
     """
     known = {workload.full_key for workload in workloads}
     stand_ins = {workload.owner_key: workload.full_key for workload in workloads if workload.stand_in}
-    parents = _deployments_by_replica_set(cluster)
+    owned = (workload for workload in cluster.workloads if workload.owner and workload.owner.kind == "Deployment")
+    parents = {workload.full_key: workload.owner_key for workload in owned}
     by_workload = defaultdict[Key, list[Pod]](list)
     for pod in cluster.pods:
         if not pod.uid or pod.phase in TERMINAL_PHASES or pod.terminating:
@@ -120,20 +121,7 @@ def _pods_by_workload(cluster: Cluster, workloads: Sequence[Workload]) -> dict[K
     return by_workload
 
 
-def _deployments_by_replica_set(cluster: Cluster) -> dict[Key, Key | None]:
-    """Map the key of each ReplicaSet to that of its Deployment, or to None."""
-    sets = [workload for workload in cluster.workloads if workload.kind == "ReplicaSet"]
-    return {replica_set.full_key: _owning_deployment(replica_set) for replica_set in sets}
-
-
 def _workload_key(pod: Pod, parents: Mapping[Key, Key | None]) -> Key | None:
     """Return the key of the top-level workload of *pod*, or None for a bare pod."""
     owner = pod.owner_key
     return owner and workload_key(owner, pod.template.labels.get(HASH_LABEL, ""), parents)
-
-
-def _owning_deployment(workload: Workload) -> Key | None:
-    """Return the key of the Deployment that owns a ReplicaSet, or None for any other workload."""
-    if workload.kind != "ReplicaSet" or workload.owner is None or workload.owner.kind != "Deployment":
-        return None
-    return "Deployment", workload.namespace, workload.owner.name

@@ -11,6 +11,7 @@ from gxsim.kube.apiserver.apply import normalize_for_comparison
 from gxsim.kube.apiserver.defaulting import default_fields
 from gxsim.kube.apiserver.merge import last_applied
 from gxsim.model.k8s.cluster import POD_REPLACING_KINDS
+from gxsim.util.nested_fields import mapping_at
 from gxsim.util.units import listed
 
 Object = Mapping[str, Any]
@@ -38,18 +39,13 @@ def describe_kept_fields(live: Object, manifest: Object, after: Object, *, autos
         return ""
     old, new = (normalize_for_comparison(obj, live["kind"])["spec"] for obj in (written, stored))
     names = [] if autoscaled or old.get("replicas") == new.get("replicas") else ["replicas"]
-    names += _kept_pod_fields(_pod_spec(old), _pod_spec(new))
+    names += _kept_pod_fields(mapping_at(old, "template", "spec"), mapping_at(new, "template", "spec"))
     if not names:
         return ""
     return (
         f"keeps {listed(names)} although the manifest omits it, as kubectl apply does; to simulate helm upgrade, "
         "take the snapshot with --show-managed-fields"
     )
-
-
-def _pod_spec(spec: Object) -> Object:
-    pod_spec: Object = (spec.get("template") or {}).get("spec") or {}
-    return pod_spec
 
 
 def _kept_pod_fields(manifest: Object, after: Object) -> Iterator[str]:

@@ -30,8 +30,9 @@ from gxsim.kube.apiserver.pod_references import (
     referenced_name,
 )
 from gxsim.loader.files.documents import Document
+from gxsim.loader.files.problems import note_rejection
 from gxsim.loader.objects.precedence import is_from_server
-from gxsim.model.base.notes import ABOUT_START_UPS, ASSUMED, LEFT_OUT, NoGap, Note
+from gxsim.model.base.notes import ABOUT_START_UPS, ASSUMED, Note
 from gxsim.model.k8s.cluster import Cluster, Workload
 from gxsim.model.k8s.denial import SERVICE_ACCOUNT_NAME, Denial
 from gxsim.model.k8s.pod import Pod, PodTemplate
@@ -178,8 +179,4 @@ def _note(required: RequiredObject, source: str, *, missing: bool, first: bool) 
 
 
 def _left_out_note(pod: Pod) -> Note:
-    subject = f"Pod {pod.template.namespace}/{pod.name}"
-    reason = f'pods "{pod.name}" is forbidden: {pod.template.refusal}'
-    return Note(
-        category=LEFT_OUT, subject=subject, reason=reason, source=pod.source, first=True, no_gap=NoGap.AS_IN_CLUSTER
-    )
+    return note_rejection(f"Pod {pod.key}", f'pods "{pod.name}" is forbidden: {pod.template.refusal}', pod.source)

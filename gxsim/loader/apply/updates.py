@@ -40,30 +40,25 @@ def link_live_versions(
     versions go through the same admission, so fields that admission adds do not count as changes.
     """
     live: dict[tuple[str, str, str], tuple[Workload, bool]] = {}
+    services, nodes = [], []
     for key, (document, before) in replaced.items():
-        if key not in stored or before["kind"] not in POD_REPLACING_KINDS:
+        is_linked = key in stored and key[1] in (*POD_REPLACING_KINDS, "Service", "Node")
+        if not is_linked or (old := admit(document, before, context, ProblemCollector())) is None:
             continue
-        old = admit(document, before, context, ProblemCollector(strict=False))
-        if old is None:
-            continue
-        same_pods = has_same_pod_template(old, stored[key])
-        if not same_pods or old["spec"].get("replicas") != stored[key]["spec"].get("replicas"):
-            live[key[1:]] = parse_workload(old, document.source), same_pods
+        if key[1] == "Service":
+            services.append(parse_service(old, document.source))
+        elif key[1] == "Node":
+            nodes.append(parse_node(old, document.source))
+        else:
+            same_pods = has_same_pod_template(old, stored[key])
+            if not same_pods or old["spec"].get("replicas") != stored[key]["spec"].get("replicas"):
+                live[key[1:]] = parse_workload(old, document.source), same_pods
     workloads = []
     for new in cluster.workloads:
         live_workload, same_pods = live.get(new.full_key, (None, False))
         if live_workload and same_pods:
             live_workload = replace(live_workload, template=new.template)
         workloads.append(replace(new, live=live_workload) if live_workload else new)
-    others = [
-        (old, document.source)
-        for key, (document, before) in replaced.items()
-        if key in stored
-        and key[1] in ("Node", "Service")
-        and (old := admit(document, before, context, ProblemCollector(strict=False)))
-    ]
-    services = [parse_service(old, source) for old, source in others if old["kind"] == "Service"]
-    nodes = [parse_node(old, source) for old, source in others if old["kind"] == "Node"]
     return replace(cluster, workloads=tuple(workloads)).as_update_of(services, nodes)
 
 

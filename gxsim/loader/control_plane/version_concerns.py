@@ -14,6 +14,7 @@ from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.release import NEWEST_KNOWN_MINOR
 from gxsim.model.spec.fault import Fault
 from gxsim.model.spec.scenario import Scenario
+from gxsim.util.nested_fields import field_at, list_at
 
 # Substrings of fault actions that also match their aliases. gxsim.simulation.faults declares the actions.
 REBOOTS = ("reboot", "node-restart")
@@ -127,9 +128,7 @@ def resizing_pods(context: RuleContext) -> list[VersionConcern]:
 
 def _is_resizing(obj: Any) -> bool:
     """Return True if the unvalidated pod *obj* has a resize condition."""
-    status = obj.get("status")
-    conditions = status.get("conditions") if isinstance(status, dict) else None
-    return isinstance(conditions, list) and any(isinstance(c, dict) and c.get("type") in RESIZING for c in conditions)
+    return any(field_at(condition, "type") in RESIZING for condition in list_at(obj, "status", "conditions"))
 
 
 def features_of_newer_nodes(context: RuleContext) -> list[VersionConcern]:

@@ -14,7 +14,7 @@ from gxsim.loader.files.documents import Document, value_at
 from gxsim.loader.files.monitoring_files import is_generated
 from gxsim.model.base.notes import Note
 from gxsim.model.k8s.cluster import STAND_IN
-from gxsim.util.nested_fields import find_differences
+from gxsim.util.nested_fields import find_differences, mapping_at
 
 
 def with_generated_objects(
@@ -41,8 +41,7 @@ def find_unread_edits(old: Document, new: Document) -> list[str]:
     is_postgres = cloudnative_pg.is_postgres_cluster(new)
     if old.is_live != new.is_live or not (is_postgres or prometheus_operator.is_server_manifest(new)):
         return []
-    specs = (document.value.get("spec") for document in (old, new))
-    before, after = (spec if isinstance(spec, dict) else {} for spec in specs)
+    before, after = mapping_at(old.value, "spec"), mapping_at(new.value, "spec")
     unread = {*before, *after} - (cloudnative_pg.READ_FIELDS if is_postgres else prometheus_operator.READ_FIELDS)
     return sorted(str(name) for name in unread if before.get(name) != after.get(name))
 

@@ -80,8 +80,7 @@ def _files_in(folder: Path, pattern: str) -> list[Path]:
 def named_rule_files(documents: Iterable[Document]) -> Iterator[Path]:
     """Yield the files that match any ``rule_files`` pattern in *documents*, which need not be valid."""
     for document in documents:
-        patterns = document.value.get("rule_files")
-        for pattern in patterns if isinstance(patterns, list) else ():
+        for pattern in list_at(document.value, "rule_files"):
             yield from resolve_rule_files(document, str(pattern))
 
 

@@ -18,6 +18,7 @@ from gxsim.loader.render.folders import find_gitops_declarations, read_small_fil
 from gxsim.loader.render.kustomization import kustomization_in
 from gxsim.loader.render.options import current_render_options
 from gxsim.loader.render.subcharts import CHART
+from gxsim.util.graph_search import reachable
 from gxsim.util.nested_fields import text_at
 
 
@@ -124,10 +125,7 @@ def _find_roots(targets: dict[Path, set[Path]], checkout: Checkout) -> list[Path
     for file in candidates:
         if file not in reached:
             roots.append(file)
-            frontier = {file}
-            while frontier:
-                reached |= frontier
-                frontier = {other for source in frontier for other in reaches[source]} - reached
+            reached.update(reachable([file], reaches.__getitem__))
     return sorted(roots)
 
 

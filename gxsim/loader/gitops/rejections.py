@@ -18,6 +18,7 @@ from gxsim.loader.gitops.releases import Key, ReleaseKind, key_of, reject, relea
 from gxsim.loader.render.kustomization import KustomizationTree
 from gxsim.loader.render.unrendered import UnrenderedCause, mask_urls
 from gxsim.model.base.origin import Rejection
+from gxsim.util.graph_search import reachable
 from gxsim.util.nested_fields import list_at, text_at
 
 _STRICT_SINCE = (1, 9)  # StrictPostBuildSubstitutions in kustomize-controller internal/features/features.go
@@ -122,8 +123,8 @@ def _broken_dependencies(builder: Builder, builders: Sequence[Builder]) -> Itera
     release = builder.release
     for number, key in enumerate(_dependencies(builder)):
         name, path = "/".join(filter(None, key[1:])), ("spec", "dependsOn", number)
-        if dependency := _find_builder(key, builders):
-            if _depends_on(dependency, builder, builders):
+        if _find_builder(key, builders):
+            if _depends_on(key, builder, builders):
                 problem = f"it waits for {key[0]} {name}, which in turn waits for it"
                 yield reject(release.document, ("cycle", release.name, name), problem, "Break the cycle", path=path)
             continue
@@ -138,16 +139,11 @@ def _broken_dependencies(builder: Builder, builders: Sequence[Builder]) -> Itera
         )
 
 
-def _depends_on(start: Builder, target: Builder, builders: Sequence[Builder]) -> bool:
-    pending, seen = [start], {id(start)}
-    while pending:
-        if (builder := pending.pop()) is target:
-            return True
-        further = filter(None, (_find_builder(key, builders) for key in _dependencies(builder)))
-        added = [dependency for dependency in further if id(dependency) not in seen]
-        seen.update(map(id, added))
-        pending += added
-    return False
+def _depends_on(start: Key, target: Builder, builders: Sequence[Builder]) -> bool:
+    def list_dependencies(key: Key) -> list[Key]:
+        return _dependencies(builder) if (builder := _find_builder(key, builders)) else []
+
+    return any(_find_builder(key, builders) is target for key in reachable([start], list_dependencies))
 
 
 def _may_hide_releases(builder: Builder) -> bool:

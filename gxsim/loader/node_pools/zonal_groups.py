@@ -5,9 +5,11 @@ between such groups, so measuring each alone would find that none survives the f
 """
 
 import re
-from collections import Counter, defaultdict
+from collections import Counter
 from collections.abc import Collection, Hashable, Sequence
 from typing import NamedTuple
+
+from gxsim.util.grouping import group_by
 
 SEPARATORS = "-_."
 
@@ -31,10 +33,7 @@ def merge_zonal_groups(groups: Sequence[ZonalGroup], taken: Collection[str]) -> 
     That pool is ``nodes``. Groups with unrelated names must have equal machines too, and their names are joined by +.
     """
     stem_counts = Counter(strip_zone(group.name, group.zone) for group in groups)
-    namesakes = defaultdict[tuple[str, Hashable], list[ZonalGroup]](list)
-    for group in groups:
-        namesakes[strip_zone(group.name, group.zone), group.admits].append(group)
-
+    namesakes = group_by(groups, lambda group: (strip_zone(group.name, group.zone), group.admits))
     pool_names: dict[str, str] = {}
     for (stem, _), members in namesakes.items():
         if _has_one_per_zone(members):
@@ -42,10 +41,8 @@ def merge_zonal_groups(groups: Sequence[ZonalGroup], taken: Collection[str]) -> 
             name = stem if is_unambiguous else _join_names(members)
             pool_names |= {group.name: name for group in members}
 
-    lookalikes = defaultdict[Hashable, list[ZonalGroup]](list)
-    for group in groups:
-        if group.name not in pool_names:
-            lookalikes[group.admits, group.machines].append(group)
+    others = (group for group in groups if group.name not in pool_names)
+    lookalikes = group_by(others, lambda group: (group.admits, group.machines))
     for members in filter(_has_one_per_zone, lookalikes.values()):
         pool_names |= {group.name: _join_names(members) for group in members}
     return pool_names

@@ -20,6 +20,7 @@ from gxsim.model.k8s.node import ARCH, HOSTNAME, OS, REGION_LABELS, ZONE_LABELS,
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.k8s.selectors import NodeSelector, Requirement
 from gxsim.model.k8s.volume_drivers import is_exclusive
+from gxsim.util.grouping import group_by
 
 SOURCE = "assumed nodes"  # the ``source`` of these nodes
 ZONES = ("zone-a", "zone-b", "zone-c")
@@ -254,11 +255,8 @@ def _merge_into_pools(selections: Sequence[Selection]) -> list[dict[str, str]]:
 
 def _solve(requirements: Selection) -> dict[str, str] | None:
     """Return labels that satisfy all *requirements*, or None if they contradict each other."""
-    by_key = defaultdict[str, list[Requirement]](list)
-    for requirement in requirements:
-        by_key[requirement.key].append(requirement)
     labels: dict[str, str] = {}
-    for key, group in by_key.items():
+    for key, group in group_by(requirements, lambda requirement: requirement.key).items():
         values = [value for requirement in group for value in requirement.values]
         bounds = [str(int(value) + step) for value in values if value.isdecimal() for step in (1, -1)]
         default = {key: DEFAULT_LABELS[key]} if key in DEFAULT_LABELS else {}

@@ -18,6 +18,7 @@ from gxsim.model.catalogue.startup_taints import STARTUP_TAINTS
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.devices import RESOURCE_SLICE
 from gxsim.model.k8s.node import Node, labels_for_clone, provider_scheme
+from gxsim.util.nested_fields import mapping_at
 
 CLONE_SOURCE = "add_node"  # the ``source`` of copies of the input's nodes
 CORDON = "node.kubernetes.io/unschedulable"  # the taint of a cordoned node
@@ -122,9 +123,8 @@ def _clone_slice(value: Mapping[str, Any], clone: str) -> dict[str, Any]:
 def _topology(value: Any) -> Mapping[str, Any]:
     """Return the node labels that *value* selects if it is a CSIStorageCapacity, otherwise {}."""
     is_capacity = isinstance(value, dict) and value.get("kind") == "CSIStorageCapacity"
-    topology = value.get("nodeTopology") if is_capacity and isinstance(value.get("metadata"), dict) else None
-    labels = topology.get("matchLabels") if isinstance(topology, dict) else None
-    return labels if isinstance(labels, dict) else {}
+    has_metadata = is_capacity and isinstance(value.get("metadata"), dict)
+    return mapping_at(value, "nodeTopology", "matchLabels") if has_metadata else {}
 
 
 def _clone_capacity(value: Mapping[str, Any], node: str, clone: str) -> dict[str, Any]:

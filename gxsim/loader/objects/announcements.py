@@ -8,12 +8,12 @@ from typing import Any
 from gxsim.kube.apiserver.admission_context import object_name, object_namespace
 from gxsim.kube.decode.selectors import selector_from_dict
 from gxsim.loader.files.documents import Document
-from gxsim.loader.objects.precedence import identity_of
 from gxsim.model.catalogue.lookup import find_container_software
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.load_balancer import ANY_NODE, DEFAULT_ANNOUNCEMENT, Announcement
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.k8s.selectors import LabelSelector
+from gxsim.util.nested_fields import mapping_at
 
 Object = Mapping[str, Any]
 
@@ -41,7 +41,7 @@ def with_announcements(cluster: Cluster, documents: Iterable[Document]) -> Clust
     if not keys:
         return cluster
     relevant = (document for document in documents if document.kind in ("Service", L2_POLICY, *ADVERTISEMENTS))
-    latest = {identity_of(document): document for document in relevant}.values()
+    latest = {document.identity: document for document in relevant}.values()
     reader = _AnnouncementReader(cluster, latest)
     announcements = {}
     for service in (document.value for document in latest if document.kind == "Service"):
@@ -60,7 +60,7 @@ class _AnnouncementReader:
 
     def read(self, service: Object) -> Announcement:
         """Return the announcement of a LoadBalancer *service*. Software that is not known may use any node."""
-        metadata, class_name = service["metadata"], str(_spec(service).get("loadBalancerClass") or "")
+        metadata, class_name = service["metadata"], str(mapping_at(service, "spec").get("loadBalancerClass") or "")
         annotations, labels = metadata.get("annotations") or {}, metadata.get("labels") or {}
         if class_name in ("", CILIUM_CLASS) and (announcement := self._read_cilium(service, labels)):
             return announcement
@@ -75,7 +75,7 @@ class _AnnouncementReader:
         """Follow ShouldAnnounce in speaker/layer2_controller.go. An unknown *pool* may be that of any advertisement."""
         selectors = list[LabelSelector]()
         for advertisement in self.advertisements:
-            spec = _spec(advertisement.value)
+            spec = mapping_at(advertisement.value, "spec")
             pools = spec.get("ipAddressPools")
             is_other_pool = pool and isinstance(pools, list) and pools and pool not in pools
             if is_other_pool and not spec.get("ipAddressPoolSelectors"):
@@ -102,7 +102,7 @@ class _AnnouncementReader:
         selectors = list[LabelSelector]()
         for policy in self.policies:
             is_selected = _read_selectors(policy, "serviceSelector")[0].matches(labels)
-            if is_selected and _spec(policy.value).get("loadBalancerIPs") is True:
+            if is_selected and mapping_at(policy.value, "spec").get("loadBalancerIPs") is True:
                 selectors += _read_selectors(policy, "nodeSelector")
         if not selectors:
             return None
@@ -111,14 +111,9 @@ class _AnnouncementReader:
         )
 
 
-def _spec(obj: Object) -> Object:
-    spec = obj.get("spec")
-    return spec if isinstance(spec, dict) else {}
-
-
 def _read_selectors(document: Document, field: str) -> Sequence[LabelSelector]:
     """Return the label selector, or list of them, in a *field* of the spec. A missing one selects everything."""
-    value = _spec(document.value).get(field) or {}
+    value = mapping_at(document.value, "spec").get(field) or {}
     try:
         return [selector_from_dict(selector) for selector in (value if isinstance(value, list) else [value])]
     except ValueError as error:
@@ -136,7 +131,9 @@ def _find_speaker(cluster: Cluster) -> PodTemplate | None:
 
 def _honors_exclusion(speaker: PodTemplate) -> bool:
     arguments = [
-        word for container in _spec(speaker.manifest).get("containers", ()) for word in container.get("args") or ()
+        word
+        for container in mapping_at(speaker.manifest, "spec").get("containers", ())
+        for word in container.get("args") or ()
     ]
     version = _VERSION.search(speaker.containers[0].image)
     is_old = version is not None and tuple(map(int, version.groups())) < HONORS_EXCLUSION_SINCE

@@ -11,6 +11,7 @@ from gxsim.kube.decode import structs as kubernetes
 from gxsim.kube.decode.structs import decode_struct
 from gxsim.model.k8s.cluster import Service
 from gxsim.model.k8s.pod import Pod
+from gxsim.util.grouping import group_by
 
 KINDS = {"Endpoints": "", "EndpointSlice": "discovery.k8s.io"}  # kind -> API group
 API_SERVERS = ("default", "kubernetes")  # the Service whose endpoints are the API servers
@@ -90,9 +91,7 @@ def with_endpoints(
     any record, because its controller rewrites them (syncService in kubernetes
     pkg/controller/endpointslice/endpointslice_controller.go).
     """
-    by_service = defaultdict[tuple[str, str], list[ServiceEndpoints]](list)
-    for endpoints in records:
-        by_service[endpoints.service].append(endpoints)
+    by_service = group_by(records, lambda endpoints: endpoints.service)
     complete = {endpoints.service[0] for endpoints in records if endpoints.is_live}
     everywhere = any(endpoints.is_live and endpoints.service == API_SERVERS for endpoints in records)
     by_ip: PodsByIp | None = None

@@ -6,6 +6,7 @@ from typing import Any
 from gxsim.loader.files.documents import Document
 from gxsim.model.base.origin import DeployTool
 from gxsim.model.k8s.job import RENAMED_PER_RELEASE
+from gxsim.util.nested_fields import mapping_at
 
 # helm.sh/docs/topics/charts_hooks ("before-hook-creation" is the default deletion policy),
 # argo-cd.readthedocs.io/en/stable/user-guide/resource_hooks.
@@ -73,7 +74,7 @@ def find_hook_key(document: Document) -> tuple[str, str, str] | None:
     if not is_deploy_hook(document):
         return None
     _, kind, namespace, name = document.identity
-    return kind, namespace, name or str(_get_mapping(document.value, "metadata").get("generateName") or "")
+    return kind, namespace, name or str(mapping_at(document.value, "metadata").get("generateName") or "")
 
 
 def metadata_marks(versions: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
@@ -81,14 +82,10 @@ def metadata_marks(versions: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
     marks = dict[str, Any]()
     for version in versions:
         for name in ("labels", "annotations"):
-            marks.update(_get_mapping(_get_mapping(version, "metadata"), name))
+            marks.update(mapping_at(version, "metadata", name))
     return marks
 
 
 def sync_options(marks: Mapping[str, Any]) -> set[str]:
     """Return Argo CD's sync options among the *marks* of an object."""
     return {option.strip() for option in str(marks.get(_SYNC_OPTIONS)).split(",")}
-
-
-def _get_mapping(value: Mapping[str, Any], name: str) -> Mapping[str, Any]:
-    return inner if isinstance(inner := value.get(name), dict) else {}

@@ -10,7 +10,6 @@ from gxsim.kube.apiserver.admission_context import object_name, object_namespace
 from gxsim.kube.apiserver.versions import convert_to_current_version
 from gxsim.loader.files.documents import Document
 from gxsim.loader.objects.ingress_annotations import CLASS_ANNOTATION, relevant_annotations
-from gxsim.loader.objects.precedence import identity_of
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.image_names import registry_host
 from gxsim.model.k8s.route import RouteBackend
@@ -65,7 +64,7 @@ def find_routes(documents: Iterable[Document]) -> list[RouteBackend]:
         key: convert_to_current_version(document.value)
         for document in documents
         if document.kind in (*ROUTE_KINDS, *ROUTING_KINDS, "IngressClass")
-        if (key := identity_of(document))
+        if (key := document.identity)
     }.values()
     classes = {object_name(obj): obj for obj in objects if obj["kind"] == "IngressClass"}
     gateways = {(object_namespace(obj), object_name(obj)): obj for obj in objects if obj["kind"] == GATEWAY}

@@ -45,8 +45,8 @@ def unmodelled_parts(obj: Object, source: str) -> Iterator[Unmodelled]:
         for field, reason in _service_reasons(spec, metadata.get("annotations") or {}):
             yield Unmodelled(kind=kind, name=name, source=source, reason=reason, about=ABOUT_SERVICES, field=field)
     elif kind == "StatefulSet":
-        for reason in _stateful_set_reasons(spec):
-            yield Unmodelled(kind=kind, name=name, source=source, reason=reason)
+        if any(_has_pending_data_source(claim.get("spec") or {}) for claim in spec.get("volumeClaimTemplates") or ()):
+            yield Unmodelled(kind=kind, name=name, source=source, reason=NO_SOURCE)
     elif kind == "PersistentVolumeClaim" and _has_pending_data_source(spec):
         yield Unmodelled(kind=kind, name=name, source=source, reason=NO_SOURCE)
     elif kind in ("Job", "CronJob"):
@@ -95,12 +95,6 @@ def _service_reasons(spec: Object, annotations: Object) -> Iterator[tuple[str, s
         yield "trafficDistribution", f"trafficDistribution {spec['trafficDistribution']} {IN_GRAPH}"
     if spec.get("loadBalancerSourceRanges"):
         yield "loadBalancerSourceRanges", "loadBalancerSourceRanges (client filtering)"
-
-
-def _stateful_set_reasons(spec: Object) -> Iterator[str]:
-    """Yield a description of what is not simulated in a StatefulSet's *spec*: PVC templates with a data source."""
-    if any(_has_pending_data_source(claim.get("spec") or {}) for claim in spec.get("volumeClaimTemplates") or ()):
-        yield NO_SOURCE
 
 
 def _has_pending_data_source(claim: Object) -> bool:

@@ -14,12 +14,8 @@ from gxsim.kube.apiserver.kinds import Identity, identity
 from gxsim.kube.apiserver.merge import strip_server_fields
 from gxsim.kube.apiserver.versions import convert_to_current_version
 from gxsim.loader.files.documents import Document
+from gxsim.loader.files.live_objects import is_live_object
 from gxsim.model.base.notes import ASSUMED, Note
-
-
-def identity_of(document: Document) -> Identity | None:
-    """Return the group, kind, namespace and name of *document*, or None if it is not an object."""
-    return document.identity
 
 
 def is_from_server(obj: Mapping[str, Any]) -> bool:
@@ -55,9 +51,7 @@ def in_apply_order(documents: Sequence[Document], notes: list[Note] | None = Non
 
 def is_live(value: Any) -> bool:
     """Return True if *value*, which may be anything, is an object that an API server returned."""
-    if not isinstance(value, dict) or not isinstance(value.get("metadata"), dict):
-        return False
-    return isinstance(value.get("apiVersion"), str) and isinstance(value.get("kind"), str) and is_from_server(value)
+    return is_live_object(value) and isinstance(value.get("apiVersion"), str)
 
 
 def snapshot_files(documents: Iterable[Document]) -> set[str]:

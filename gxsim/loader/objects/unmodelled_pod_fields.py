@@ -14,6 +14,7 @@ from gxsim.model.k8s.pod import Pod, PodTemplate
 from gxsim.model.k8s.volume_drivers import ATTACHED_SOURCES
 from gxsim.model.spec.fault import Fault
 from gxsim.model.spec.model import Model
+from gxsim.util.nested_fields import field_at
 from gxsim.util.units import parse_quantity
 
 IN_BYTES = ("memory", "ephemeral-storage")  # warningsForPodSpec in kubernetes pkg/api/pod/warnings.go
@@ -185,7 +186,4 @@ def notes_on_missing_runtime_classes(
 def _runtime_class(obj: Mapping[str, Any]) -> Any:
     """Return the ``runtimeClassName`` of a pod or of a workload's template, or None."""
     path = {"Pod": (), "CronJob": ("jobTemplate", "spec", "template", "spec")}.get(obj["kind"], ("template", "spec"))
-    value: Any = obj
-    for name in ("spec", *path, "runtimeClassName"):
-        value = value.get(name) if isinstance(value, dict) else None
-    return value
+    return field_at(obj, "spec", *path, "runtimeClassName")

@@ -4,7 +4,6 @@ The user's options come first, then what a snapshot shows.
 """
 
 import re
-from collections import defaultdict
 from collections.abc import Sequence
 from typing import NamedTuple
 
@@ -16,6 +15,7 @@ from gxsim.loader.render.placeholders import ABOUT_PLACEHOLDERS
 from gxsim.loader.render.rendering import ChartRelease, Rendering
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.k8s.cluster import WORKLOAD_KINDS
+from gxsim.util.grouping import group_by
 from gxsim.util.sentences import Option, Sentence
 
 _RELEASE_PATTERN = re.compile(r"(?:([^=]+)=)?([a-z0-9](?:[a-z0-9-]*[a-z0-9])?)(?:/([a-z0-9](?:[a-z0-9.-]*[a-z0-9])?))?")
@@ -58,10 +58,9 @@ def resolve_releases(sources: Sequence[Sequence[Rendering]], live: Sequence[Docu
 
     The release is the one that the *live* objects show, or else one in *namespace*.
     """
-    sides, notes = defaultdict[object, list[Rendering]](list), list[Note]()
-    for rendering in (rendering for side in sources for rendering in side if rendering.chart and rendering.objects):
-        sides[rendering.match_key].append(rendering)
-    for charts in sides.values():
+    rendered = (rendering for side in sources for rendering in side if rendering.chart and rendering.objects)
+    notes = []
+    for charts in group_by(rendered, lambda rendering: rendering.match_key).values():
         chart, named = charts[0], charts[0].named or ChartRelease()
         if named.name:
             continue

@@ -32,6 +32,7 @@ from gxsim.loader.render.subcharts import CHART, SUBCHARTS, chart_files, copy_ch
 from gxsim.loader.render.tools import digest_files, digest_of, parse_objects, run_kustomize, run_once, to_json
 from gxsim.loader.render.unrendered import CannotRender, RemoteSource, UnrenderedCause, UnrenderedPart
 from gxsim.model.base.notes import Note
+from gxsim.util.graph_search import reachable
 
 MAX_DEPTH = 32
 HEADER = frozenset({"apiVersion", "kind", "metadata"})
@@ -131,13 +132,8 @@ class KustomizationTree:
         return files, digest_of(settings, self.gaps)
 
     def _with_children(self, parents: set[Path], is_wanted: Callable[[Mapping[str, Any]], bool]) -> set[Path]:
-        closure, pending = set(parents), [*parents]
-        while pending:
-            children = (file for file in self.references[pending.pop()] if file in self.contents)
-            added = [file for file in children if file not in closure and is_wanted(self.contents[file])]
-            closure.update(added)
-            pending += added
-        return closure
+        wanted = {file for file, content in self.contents.items() if is_wanted(content)}
+        return set(reachable(parents, lambda parent: wanted.intersection(self.references[parent])))
 
 
 def _has_settings(content: Mapping[str, Any]) -> bool:

@@ -14,7 +14,6 @@ from typing import Any
 
 from gxsim.loader.files.documents import Document, describe_document
 from gxsim.loader.files.reader import VARIABLE
-from gxsim.loader.objects.precedence import identity_of
 from gxsim.loader.render.template_values import TemplateAction, parse_actions
 from gxsim.loader.render.valid_placeholders import ANY_TEXT, parse_placeholder, placeholder_for, repair_placeholders
 from gxsim.model.base.notes import ASSUMED, LEFT_OUT, Note
@@ -200,7 +199,7 @@ def missing_variables(
         counterparts = (
             candidate.value
             for candidate in other
-            if candidate.kind == document.kind and identity_of(candidate) == identity_of(document)
+            if candidate.kind == document.kind and candidate.identity == document.identity
         )
         guesses = dict[str, str]()
         for inner, text in _variables("", document.value, [None, *counterparts][-1]):

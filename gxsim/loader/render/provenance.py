@@ -14,6 +14,7 @@ from gxsim.loader.render.rendering import Rendering
 from gxsim.loader.render.subcharts import read_dependencies
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.origin import DeployTool, OwningRelease
+from gxsim.util.nested_fields import walk_leaves
 
 FieldPath = tuple[str | int, ...]
 _EMBEDDING_KEYS = ("patch", "values", ".yaml", ".yml")  # endings of the keys whose strings hold YAML
@@ -164,14 +165,14 @@ class RenderedDocument(Document):
         """Return the scalar in the sources with the same value and the most similar keys as a field below *path*."""
         own_name = value_at(self.value, ("metadata", "name"))
         best, best_rank = None, (0, 0, 0)
-        for inner, text in [*_scalars(_field(self.value, path), path)][:_MAX_LEAVES]:
+        for inner, scalar in [*walk_leaves(_field(self.value, path), path)][:_MAX_LEAVES]:
             if _field(self.value, inner) == _field(self.base.value, inner):
                 continue
             enclosing = (value_at(self.value, (*inner[:length], "name")) for length in range(len(inner)))
             names, keys = {own_name, *self.names, *enclosing}, [step for step in inner if isinstance(step, str)]
             for priority, source in enumerate(self.sources):
                 owner = value_at(source.document.value, ("metadata", "name"))
-                for leaf in source.leaves.get(text, ()):
+                for leaf in source.leaves.get(str(scalar), ()):
                     mentions = len(names.intersection(filter(None, (owner, *leaf.items, *leaf.keys))))
                     rank = _common_suffix(keys, leaf.keys), mentions, priority
                     if rank[0] and rank > best_rank and names.issuperset(leaf.items) and self._can_use(leaf):
@@ -224,14 +225,6 @@ def _field(value: Any, path: FieldPath) -> Any:
             return _ABSENT
         value = value[step]
     return value
-
-
-def _scalars(value: Any, path: FieldPath) -> Iterator[tuple[FieldPath, str]]:
-    if isinstance(value, dict | list):
-        for step, item in value.items() if isinstance(value, dict) else enumerate(value):
-            yield from _scalars(item, (*path, step))
-    else:
-        yield path, str(value)
 
 
 def _common_suffix(keys: Sequence[str], others: Sequence[str]) -> int:

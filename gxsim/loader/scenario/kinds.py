@@ -28,6 +28,7 @@ from gxsim.model.spec.plan import KIND as PLAN
 from gxsim.model.spec.plan import Plan
 from gxsim.model.spec.scenario import Scenario
 from gxsim.model.spec.suite import BENCH_SUITE, SUITE, BenchSuite
+from gxsim.util.nested_fields import mapping_at
 from gxsim.util.units import parse_time_of_day_s
 
 DAY_S = 86_400
@@ -218,8 +219,7 @@ def collect_header_errors(document: Document, kind: str) -> ErrorCollector:
 
 def has_only_dependencies(document: Document) -> bool:
     """Return True if the Model in *document* has only ``needs``, as ``gxsim graph -o yaml`` prints."""
-    spec = document.value.get("spec")
-    return isinstance(spec, dict) and spec.keys() == {"needs"}
+    return mapping_at(document.value, "spec").keys() == {"needs"}
 
 
 def with_dependencies_from(model: Model, documents: Iterable[Document]) -> Model:

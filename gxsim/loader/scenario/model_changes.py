@@ -20,6 +20,7 @@ from gxsim.model.base.fields import merge_keys
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.k8s.metrics import MEASURED
 from gxsim.model.spec.model import Model
+from gxsim.util.nested_fields import field_at
 from gxsim.util.units import counted, listed
 
 EXTENDS = ("spec", "extends")
@@ -57,8 +58,7 @@ def _check_layer_count(layers: Sequence[Document]) -> None:
 
 def is_extension(document: Document) -> bool:
     """Return True if the Model in *document* declares that it extends another."""
-    spec = document.value.get("spec") if document.kind == "Model" else None
-    return isinstance(spec, dict) and bool(spec.get("extends"))
+    return document.kind == "Model" and bool(field_at(document.value, *EXTENDS))
 
 
 def _find_base(extension: Document, models: Sequence[Document]) -> Document | None:
@@ -113,8 +113,7 @@ def _location_of(model: Document) -> tuple[str, int]:
 
 
 def _name_of(model: Document) -> str:
-    metadata = model.value.get("metadata") if model.kind else None
-    name = metadata.get("name") if isinstance(metadata, dict) else None
+    name = field_at(model.value, "metadata", "name") if model.kind else None
     return str(name or Path(model.file).stem)
 
 

@@ -30,6 +30,7 @@ from gxsim.model.spec.suite import (
 )
 from gxsim.util.git_commit import find_commit
 from gxsim.util.memory_files import is_live
+from gxsim.util.nested_fields import list_at, mapping_at
 
 
 class SuiteFile(NamedTuple):
@@ -97,25 +98,19 @@ def _find_name_errors(document: Document) -> Iterator[ScenarioError]:
     """Check the metrics, expectations and rules as written, so that an invalid field beside them hides nothing."""
     spec = document.value["spec"]
     parts: list[tuple[FieldPath, Any]] = [(("spec",), spec)]
-    parts += [(("spec", "cases", i), case) for i, case in enumerate(_get(spec, "cases", list))]
+    parts += [(("spec", "cases", i), case) for i, case in enumerate(list_at(spec, "cases"))]
     for path, part in parts:
-        for metric in with_current_names(_get(part, "tolerance", dict)):
+        for metric in with_current_names(mapping_at(part, "tolerance")):
             if metric not in TOLERATED:
                 yield document.error((*path, "tolerance", metric), f"unknown metric; {suggest_name(metric, TOLERATED)}")
-        for i, text in enumerate(_get(part, "expect", list)):
+        for i, text in enumerate(list_at(part, "expect")):
             if isinstance(text, str) and (problem := _find_expectation_problem(text, document.kind)):
                 yield document.error((*path, "expect", i), problem)
-    for i, exception in enumerate(_get(spec, "exceptions", list)):
+    for i, exception in enumerate(list_at(spec, "exceptions")):
         pattern = exception.get("rule") if isinstance(exception, dict) else None
         if isinstance(pattern, str) and not any(fnmatchcase(rule, pattern) for rule in RULE_IDS):
             problem = f"unknown rule {pattern!r}; {suggest_name(pattern, sorted(RULE_IDS))}"
             yield document.error(("spec", "exceptions", i, "rule"), problem)
-
-
-def _get(mapping: Any, name: str, kind: type) -> Any:
-    """Return the field *name* of *mapping* if it has the type *kind*, or else an empty value of that type."""
-    value = mapping.get(name) if isinstance(mapping, dict) else None
-    return value if isinstance(value, kind) else kind()
 
 
 def _find_expectation_problem(text: str, kind: str) -> str:

@@ -23,6 +23,7 @@ from gxsim.loader.objects.objects import READ_ERRORS, newest_unix_s
 from gxsim.loader.objects.pod_owners import HASH_LABEL, REVISION_LABEL, Key, workload_key
 from gxsim.loader.snapshot.same_cluster import ClusterFile
 from gxsim.model.base.notes import ASSUMED, NO_EFFECT, Note
+from gxsim.util.grouping import group_by
 from gxsim.util.units import listed
 
 _REVISION_LABELS = (HASH_LABEL, REVISION_LABEL, "pod-template-generation")  # labels that differ between revisions
@@ -332,10 +333,8 @@ def is_active(pod: Object) -> bool:
 
 def _notes_on_kept_nodes(nodes: Iterable[_Outdated]) -> Iterator[Note]:
     """Yield a note for each newer file that lacks *nodes* which are assumed to still exist."""
-    missing = defaultdict[str, list[Document]](list)
-    for node in nodes:
-        missing[node.newer.file].append(node.document)
-    for file, documents in missing.items():
+    for file, missing in group_by(nodes, lambda node: node.newer.file).items():
+        documents = [node.document for node in missing]
         names = listed([document.value["metadata"]["name"] for document in documents], 3)
         reason = f"missing from the newer {file}, which may be incomplete; assumed to still exist"
         subject = f"Nodes {names}" if len(documents) > 1 else f"Node {names}"

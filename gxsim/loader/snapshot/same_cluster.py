@@ -41,6 +41,7 @@ from gxsim.loader.snapshot.cluster_files import (
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.k8s.node import HOSTNAME
 from gxsim.model.k8s.snapshot_header import CLUSTER_NAMESPACE, SnapshotHeader
+from gxsim.util.grouping import group_by
 from gxsim.util.memory_files import DICT_PREFIX
 from gxsim.util.units import listed, parse_quantity
 
@@ -394,10 +395,7 @@ def _connected_components(fingerprints: Mapping[str, Iterable[str]]) -> list[lis
     for name, values in fingerprints.items():
         for value in values:
             parents[root(("sign", value))] = root(("name", name))
-    groups = defaultdict[tuple[str, str], list[str]](list)
-    for name in fingerprints:
-        groups[root(("name", name))].append(name)
-    return list(groups.values())
+    return list(group_by(fingerprints, lambda name: root(("name", name))).values())
 
 
 def _immutable_differences(first: Object, second: Object) -> Iterator[str]:

@@ -13,6 +13,7 @@ from gxsim.loader.usage_formats.series import MAX_USAGE
 from gxsim.model.k8s.cluster import POD_REPLACING_KINDS, Cluster
 from gxsim.model.k8s.metrics import MEASURED_REPLICAS
 from gxsim.model.k8s.pod import PodTemplate
+from gxsim.util.nested_fields import list_at
 from gxsim.util.units import parse_quantity
 
 
@@ -53,8 +54,7 @@ def _read_hpa_usage(
 
 def _parse_status(status: Mapping[str, Any], template: PodTemplate, resource: str) -> float:
     """Return the millicores or bytes per pod in the *status* of an HPA, or 0 if they are missing or unreadable."""
-    metrics = status.get("currentMetrics")
-    metrics = metrics if isinstance(metrics, list) else []
+    metrics = list_at(status, "currentMetrics")
     entry = next((metric for metric in metrics if value_at(metric, ("resource", "name")) == resource), None)
     percent = value_at(entry, ("resource", "current", "averageUtilization"))
     if resource == "cpu":

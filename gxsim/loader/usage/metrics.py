@@ -47,6 +47,7 @@ from gxsim.model.k8s.metrics import (
     build_usage,
 )
 from gxsim.model.k8s.pod import Pod
+from gxsim.util.grouping import group_by
 from gxsim.util.units import counted, human_bytes, human_cpu, listed, parse_quantity
 
 Amounts = NDArray[np.float64]  # (2,) CPU in millicores and memory in bytes
@@ -304,9 +305,7 @@ def _with_pods_and_hosts(
     The usage of unmeasured *running* pods is estimated. Estimates that exceed their node's measurement are scaled down.
     """
     pods = _complete(readings.pods)
-    parents, on_node = workload_owners(cluster), defaultdict[str, list[Pod]](list)
-    for pod in running:
-        on_node[pod.node_name].append(pod)
+    parents, on_node = workload_owners(cluster), group_by(running, lambda pod: pod.node_name)
     hosts = {}
     for node, total in _complete(readings.nodes).items():
         rest = np.maximum(total - sum(pods[pod.key] for pod in on_node[node] if pod.key in pods), 0)

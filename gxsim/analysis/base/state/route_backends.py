@@ -8,7 +8,6 @@ from gxsim.analysis.base.state.service_status import NamespaceCoverage
 from gxsim.kube.state import ClusterState
 from gxsim.loader.case import Case
 from gxsim.loader.objects.ingresses import ACTION_PORT, ROUTE_KINDS, find_routes
-from gxsim.loader.objects.precedence import identity_of
 from gxsim.model.k8s.cluster import Cluster, Service
 from gxsim.model.k8s.names import split_key
 from gxsim.model.k8s.route import RouteBackend
@@ -64,7 +63,7 @@ def index_services(cluster: Cluster) -> Services:
 
 def list_route_backends(case: Case) -> Iterator[tuple[Key, RouteBackend]]:
     """Yield each backend with the key of its route, which lacks the namespace if a custom resource omits it."""
-    keys = {key[1:] for document in case.objects if document.kind in ROUTE_KINDS and (key := identity_of(document))}
+    keys = {key[1:] for document in case.objects if document.kind in ROUTE_KINDS and (key := document.identity)}
     for backend in find_routes(case.objects):
         namespace, name = split_key(backend.name)
         yield (backend.kind, namespace if (backend.kind, namespace, name) in keys else "", name), backend

@@ -26,7 +26,6 @@ from gxsim.loader.files.documents import Document
 from gxsim.loader.files.fields import nearest_name
 from gxsim.loader.objects.hpa import KIND as AUTOSCALER
 from gxsim.loader.objects.objects import pod_spec_path
-from gxsim.loader.objects.precedence import identity_of
 from gxsim.loader.render.unrendered import may_create_in
 from gxsim.model.k8s.names import split_key
 from gxsim.model.k8s.rbac import ACCOUNT
@@ -99,7 +98,7 @@ def defined_objects(*cases: Case) -> set[Key]:
 
     Pods imply their PriorityClass, and the last case's PVs their StorageClass.
     """
-    keys = {identity[1:] for case in cases for document in case.objects if (identity := identity_of(document))}
+    keys = {identity[1:] for case in cases for document in case.objects if (identity := document.identity)}
     keys |= {(PRIORITY, "", priority.name) for case in cases for priority in case.cluster.priority_classes}
     return keys | {("StorageClass", "", pv.storage_class) for pv in cases[-1].cluster.volumes if pv.storage_class}
 
@@ -147,7 +146,7 @@ def _may_be_unrendered(target: Key, case: Case) -> bool:
 
 def _referrers(documents: Sequence[Document]) -> dict[Key, Key]:
     """Map each object that *documents* refer to, to one object that refers to it."""
-    keys = ((document, identity[1:]) for document in documents if (identity := identity_of(document)))
+    keys = ((document, identity[1:]) for document in documents if (identity := document.identity))
     return {reference.target: key for document, key in keys for reference in find_references(document, key[1])}
 
 

@@ -24,7 +24,6 @@ from gxsim.kube.apiserver.default_values import DEFAULT_NAMESPACE
 from gxsim.loader.case import Case
 from gxsim.loader.files.fields import nearest_name
 from gxsim.loader.objects.endpoints import KINDS, parse_endpoints
-from gxsim.loader.objects.precedence import identity_of
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.simulation.dependencies.build import get_graph
 from gxsim.simulation.dependencies.cluster_dns_names import find_intended_services, parse_service_host
@@ -89,7 +88,7 @@ def find_manual_endpoints(case: Case) -> dict[Key, Key]:
     """
     manifests = {}
     for document in (document for document in case.objects if document.kind in KINDS and not document.is_live):
-        if (identity := identity_of(document)) and (written := parse_endpoints(document.value)) and written.addresses:
+        if (identity := document.identity) and (written := parse_endpoints(document.value)) and written.addresses:
             manifests[SERVICE, identity[2] or DEFAULT_NAMESPACE, written.service[1]] = identity[1:]
     return manifests
 

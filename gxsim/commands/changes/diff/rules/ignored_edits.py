@@ -19,7 +19,6 @@ from gxsim.loader.case import Case
 from gxsim.loader.files.documents import Document, describe_document, value_at
 from gxsim.loader.objects.hooks import HOOKS, is_deploy_hook
 from gxsim.loader.objects.hpa import KIND as AUTOSCALER
-from gxsim.loader.objects.precedence import identity_of
 from gxsim.model.base.notes import ASSUMED, Note, NoteCode
 
 # Objects that belong to one workload. Shared ones, such as Namespaces and roles, are often repeated on purpose.
@@ -131,6 +130,6 @@ def demote_hook_notes(change: ReviewedChange, notes: Iterable[Note]) -> tuple[No
 def _definitions(case: Case) -> dict[Key, list[Document]]:
     manifests = defaultdict[Key, list[Document]](list)
     for document in case.objects:
-        if not document.is_live and (identity := identity_of(document)):
+        if not document.is_live and (identity := document.identity):
             manifests[identity[1:]].append(document)
     return manifests

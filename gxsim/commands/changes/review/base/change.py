@@ -45,7 +45,6 @@ from gxsim.kube.kubelet.image_pulls import Images
 from gxsim.kube.state import NO_OWNER, Owner, pod_top_owners
 from gxsim.loader.apply.immutable_fields import RejectedUpdate, find_left_out_objects, find_rejected_updates
 from gxsim.loader.objects.objects import WORKLOADS
-from gxsim.loader.objects.precedence import identity_of
 from gxsim.loader.scenario.replaced_entries import follow_replacements
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.never_ready import find_broken_liveness_probes, why_never_ready
@@ -441,9 +440,7 @@ def _has_expired(key: Key, edits: ObjectEdits) -> bool:
     old = edits[key].old if key[0] == "Job" and key in edits else None
     if old is None or field_at(old.value, "spec", "ttlSecondsAfterFinished") is None:
         return False
-    live = (
-        identity_of(document) for document in edits.sides.old.objects if document.kind == "Job" and document.is_live
-    )
+    live = (document.identity for document in edits.sides.old.objects if document.kind == "Job" and document.is_live)
     return not field_at(old.value, "spec", "suspend") and all(identity and identity[1:] != key for identity in live)
 
 

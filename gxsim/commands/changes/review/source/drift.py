@@ -16,7 +16,7 @@ from gxsim.loader.case import Case
 from gxsim.loader.custom_resources.generated import is_stand_in
 from gxsim.loader.files.documents import Document
 from gxsim.loader.objects.objects import READ_ERRORS, WORKLOADS
-from gxsim.loader.objects.precedence import identity_of, snapshot_files
+from gxsim.loader.objects.precedence import snapshot_files
 from gxsim.loader.scenario_apply_checks import is_no_op
 from gxsim.model.base.notes import ASSUMED, LEFT_OUT, Note, NoteCode
 from gxsim.model.k8s.cluster import POD_REPLACING_KINDS
@@ -101,7 +101,7 @@ def drop_duplicate_notes(notes: Sequence[Note], case: Case) -> tuple[Note, ...]:
 
 def index_by_key(documents: Iterable[Document]) -> dict[Key, Document]:
     """Index *documents* by kind, namespace and name, leaving out those without an identity."""
-    return {identity[1:]: document for document in documents if (identity := identity_of(document))}
+    return {identity[1:]: document for document in documents if (identity := document.identity)}
 
 
 def _subject(key: Key) -> str:
