@@ -35,12 +35,10 @@ def with_scenario_manifests(case: Case, variables: Mapping[str, str], *, strict:
     """
     if case.document is None:
         return case
-    accepted, notes, digests, names = (
-        dict[str, list[Document]](),
-        list[Note](),
-        dict(case.digests),
-        dict(case.file_names),
-    )
+    accepted = dict[str, list[Document]]()
+    notes = list[Note]()
+    digests = dict(case.digests)
+    names = dict(case.file_names)
     for name in dict.fromkeys(_applied_files(sorted(case.scenario.faults, key=attrgetter("at_s")))):
         path = Path(case.document.file).parent / name
         with attribute_errors_to(case.document, "faults"):

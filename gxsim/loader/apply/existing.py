@@ -30,11 +30,8 @@ def with_existing_objects(documents: Iterable[Document], notes: Iterable[Note]) 
     for document in documents:
         if document.identity and not (left_out and describe_document(document) in left_out):
             existing.setdefault(document.identity, []).append(document)
-    token = _EXISTING.set(existing)
-    try:
+    with _EXISTING.set(existing):
         yield
-    finally:
-        _EXISTING.reset(token)
 
 
 def existing_objects() -> frozenset[Identity]:

@@ -142,10 +142,8 @@ def _iter_rejected_updates(
     for key, document in changed.items():
         if key in old and old[key] != document.value and not _has_new_uid(old[key], document.value):
             with suppress(*READ_ERRORS):  # a malformed object is reported when it is parsed
-                live, manifest = (
-                    _as_stored(old[key]),
-                    drop_unknown_fields(convert_to_current_version(document.value))[0],
-                )
+                live = _as_stored(old[key])
+                manifest = drop_unknown_fields(convert_to_current_version(document.value))[0]
                 result = apply_manifest(live, manifest) if is_live(live) and not is_live(manifest) else manifest
                 if problems := validate_update(live, result) or _pvc_resize_violations(live, result, after):
                     hint = f" ({problems[0].hint})" if problems[0].hint else ""
@@ -175,10 +173,8 @@ def _admission_problem(
         return ""
     context = build_admission_context([obj for obj in policies if obj["kind"] == "StorageClass"])
     objects = {other: default_and_mutate(obj, context) for other, obj in stored.items() if other[1:3] == key[1:3]}
-    result, quotas = (
-        default_and_mutate(result, context),
-        [parse_quota(obj) for obj in namespace_policies if obj["kind"] == "ResourceQuota"],
-    )
+    result = default_and_mutate(result, context)
+    quotas = [parse_quota(obj) for obj in namespace_policies if obj["kind"] == "ResourceQuota"]
     usage_by_object = {other: usage_by_quota(quotas, obj) for other, obj in objects.items()}
     used: UsageByQuota = reduce(add_usage, usage_by_object.values(), {})
     sizes = [object_usage(obj).get("requests.storage") for obj in (objects.get(key), result) if obj]

@@ -27,6 +27,7 @@ from gxsim.model.k8s.snapshot_header import SavedInjector
 from gxsim.model.k8s.webhook import MUTATING
 from gxsim.util.nested_fields import list_at, mapping_at, text_at
 from gxsim.util.units import parse_quantity
+lazy from gxsim.loader.files.yaml_values import parse_embedded_yaml
 
 Object = Mapping[str, Any]
 STANDARD_RESOURCES = ("cpu", "memory", "ephemeral-storage")  # The names of others may be private.
@@ -143,8 +144,6 @@ def _read_configurations(injector: Injector, cluster: Cluster) -> Iterator[Resou
         for (kind, _, name), obj in cluster.configurations.items():
             if kind != "ConfigMap" or not name.startswith(config_map.name):
                 continue
-            from gxsim.loader.files.yaml_values import parse_embedded_yaml  # a JSON snapshot seldom needs PyYAML
-
             if values := parse_embedded_yaml(text_at(obj, "data", "values")):
                 yield {field: text_at(values, *path) for field, path in config_map.paths.items()}
     names = tuple(injector.variables.values())

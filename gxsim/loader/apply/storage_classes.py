@@ -30,11 +30,8 @@ def assume_platform_classes(*, is_assumed: bool = True) -> Iterator[None]:
 
     Without *is_assumed*, not even hand-written nodes get any.
     """
-    token = _ASSUME_PLATFORM_CLASSES.set(is_assumed)
-    try:
+    with _ASSUME_PLATFORM_CLASSES.set(is_assumed):
         yield
-    finally:
-        _ASSUME_PLATFORM_CLASSES.reset(token)
 
 
 def with_storage_classes(cluster: Cluster) -> tuple[Cluster, list[Note]]:

@@ -162,10 +162,8 @@ def _is_workload_among(generated: Document, given: Sequence[Document]) -> bool:
     """Return True if *generated* is a workload whose name or pods *given* has already."""
     if generated.kind not in RUNNING_KINDS:
         return False
-    selector, namespace = (
-        mapping_at(generated.value, "spec", "selector", "matchLabels"),
-        object_namespace(generated.value),
-    )
+    selector = mapping_at(generated.value, "spec", "selector", "matchLabels")
+    namespace = object_namespace(generated.value)
     for document in given:
         if document.kind not in RUNNING_KINDS or object_namespace(document.value) != namespace:
             continue

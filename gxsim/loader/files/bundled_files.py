@@ -23,11 +23,8 @@ def use_bundle(files: FileBundle, *, has_disk: bool) -> Iterator[None]:
 
     Results are served from *files*. With *has_disk*, those that it lacks are read from disk and recorded there.
     """
-    token = _BUNDLE.set((files, has_disk))
-    try:
+    with _BUNDLE.set((files, has_disk)):
         yield
-    finally:
-        _BUNDLE.reset(token)
 
 
 def read_bundled[T](purpose: str, path: Path, read: Callable[[], T]) -> T:

@@ -15,11 +15,8 @@ def shared_load_cache(objects: dict[Hashable, Any] | None = None) -> Iterator[No
 
     If *objects* is given, per-object results are stored in it and outlive the context.
     """
-    token = _CACHES.set({} if objects is None else dict.fromkeys(_PER_OBJECT_STEPS, objects))
-    try:
+    with _CACHES.set({} if objects is None else dict.fromkeys(_PER_OBJECT_STEPS, objects)):
         yield
-    finally:
-        _CACHES.reset(token)
 
 
 def cache_for(step: str) -> dict[Hashable, Any] | None:

@@ -21,11 +21,8 @@ Scopes = Mapping[tuple[str, str], bool]  # whether a kind is namespaced, by API 
 @contextmanager
 def use_default_namespace(namespace: str) -> Iterator[None]:
     """Put manifests without a namespace into *namespace* while reading in this context."""
-    token = _NAMESPACE.set(namespace)
-    try:
+    with _NAMESPACE.set(namespace):
         yield
-    finally:
-        _NAMESPACE.reset(token)
 
 
 def current_default_namespace() -> str:

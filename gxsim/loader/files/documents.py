@@ -23,6 +23,8 @@ from gxsim.loader.files.live_releases import find_live_release
 from gxsim.model.base.origin import Origin, OwningRelease, SourceKind
 from gxsim.model.k8s.snapshot_header import SnapshotHeader
 from gxsim.util.nested_fields import field_at
+lazy from gxsim.loader.files.yaml_parts import as_document
+lazy from gxsim.loader.files.yaml_values import child, compose_node
 
 _DECODER = json.JSONDecoder()
 _ONLY_COMMENT = re.compile(rb"[^#]*:\s+(#.*)")
@@ -201,12 +203,8 @@ class Document:
         """Return the YAML nodes from the root along *path*, as far as they exist."""
         if self._node is None:
             return []
-        from gxsim.loader.files.yaml_values import child, compose_node  # start-up time
-
         nodes = [self._node]
         if isinstance(self._node, FileRange):
-            from gxsim.loader.files.yaml_parts import as_document  # start-up time
-
             nodes = [compose_node(as_document(text)) if (text := bytes(self._node)) else None]
         elif isinstance(self._node, bytes):
             nodes = [compose_node(self._node)]

@@ -174,10 +174,8 @@ def _project_violations(builder: Builder, context: RenderContext) -> Iterator[Re
     project = context.find(("AppProject", "", name))
     if project is None:
         if name != "default" and any(kind == "AppProject" for kind, _, _ in context.objects):
-            problem, fix = (
-                f"its project {name} is not in the input",
-                f"Create the AppProject {name}, or correct the name",
-            )
+            problem = f"its project {name} is not in the input"
+            fix = f"Create the AppProject {name}, or correct the name"
             yield reject(release.document, ("project", name), problem, fix, path=("spec", "project"), is_certain=False)
         return
     namespaces = [text_at(entry, "namespace") for entry in list_at(project.value, "spec", "destinations")]

@@ -3,14 +3,12 @@
 from collections.abc import Mapping
 from dataclasses import dataclass
 from enum import Enum
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from gxsim.loader.files.documents import Document, value_at
 from gxsim.model.base.origin import FieldPath, Rejection
 from gxsim.util.nested_fields import mapping_at, text_at
-
-if TYPE_CHECKING:
-    from gxsim.loader.render.checkout import Checkout
+lazy from gxsim.loader.render.checkout import Checkout
 
 Object = Mapping[str, Any]
 Key = tuple[str, str, str]  # kind, namespace and name

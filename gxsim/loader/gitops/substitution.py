@@ -10,6 +10,8 @@ from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Any
 
+lazy import yaml
+
 from gxsim.loader.files.documents import value_at
 from gxsim.loader.files.reader import VARIABLE
 from gxsim.loader.render.tools import parse_objects
@@ -41,8 +43,6 @@ def substitute_known(value: dict[str, Any], variables: Mapping[str, str]) -> Any
 
 def _edit_text(value: dict[str, Any], edit: Callable[[str], str]) -> Any:
     """Apply *edit* to the YAML of *value* if it has variables. Raises ScenarioError if the result is invalid."""
-    import yaml  # start-up time
-
     if not re.search(r"\$[{$]", repr(value)):
         return value
     text = yaml.dump(value, Dumper=_dumper(), sort_keys=False, width=_NO_FOLDING, allow_unicode=True)
@@ -53,7 +53,6 @@ def _edit_text(value: dict[str, Any], edit: Callable[[str], str]) -> Any:
 @functools.cache
 def _dumper() -> Any:
     """Return a dumper that writes strings as Go does: those with several lines as literal blocks."""
-    import yaml  # start-up time
 
     class Dumper(yaml.SafeDumper):
         def ignore_aliases(self, data: Any) -> bool:

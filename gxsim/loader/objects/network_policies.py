@@ -29,6 +29,7 @@ from gxsim.model.k8s.network_policy import (
     PolicyRule,
 )
 from gxsim.util.units import listed
+lazy from gxsim.loader.objects.cluster_network_policies import parse_cluster_network_policy
 
 Object = Mapping[str, Any]
 
@@ -79,10 +80,6 @@ def _parser_for(obj: Object) -> Callable[[Object, str], NetworkPolicy] | None:
     """Return the function that converts a policy of the kind of *obj*, or None if the kind is unsupported."""
     group = str(obj.get("apiVersion")).rpartition("/")[0]
     if group == GROUP and obj["kind"] in CLUSTER_KINDS:
-        from gxsim.loader.objects.cluster_network_policies import (
-            parse_cluster_network_policy,  # imported late: few inputs have one
-        )
-
         return parse_cluster_network_policy
     if unqualified_kind(obj) in plugin_policies.KINDS.get(group, ()):
         return plugin_policies.parse_cni_policy

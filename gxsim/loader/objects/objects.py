@@ -101,11 +101,9 @@ Object = Mapping[str, Any]
 def parse_node(obj: Object, source: str = "") -> Node:
     """Convert a Node. Allocatable falls back to capacity, and a node without a Ready condition is Ready."""
     parsed = decode_struct(kubernetes.Node, obj)
-    metadata, spec, status = (
-        parsed.metadata,
-        parsed.spec or kubernetes.NodeSpec(),
-        parsed.status or kubernetes.NodeStatus(),
-    )
+    metadata = parsed.metadata
+    spec = parsed.spec or kubernetes.NodeSpec()
+    status = parsed.status or kubernetes.NodeStatus()
     capacity = decode_amounts(status.capacity)
     ready = next((c for c in status.conditions or () if c.type == "Ready"), kubernetes.Condition(status="True"))
     bad_conditions = read_bad_conditions(NODE, status.conditions)

@@ -115,10 +115,8 @@ def _injecting_webhooks(document: Document) -> Iterator[PodMutator]:
 
 def _admission_policy(document: Document, documents: Sequence[Document]) -> Iterator[PodMutator]:
     """Yield a mutator for each binding of a policy. If the input has none, the policy is assumed to be bound."""
-    name, constraints = (
-        text_at(document.value, "metadata", "name"),
-        mapping_at(document.value, "spec", "matchConstraints"),
-    )
+    name = text_at(document.value, "metadata", "name")
+    constraints = mapping_at(document.value, "spec", "matchConstraints")
     resources = [resource for rule in list_at(constraints, "resourceRules") for resource in list_at(rule, "resources")]
     bindings = [
         mapping_at(other.value, "spec", "matchResources")

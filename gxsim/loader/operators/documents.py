@@ -17,6 +17,7 @@ from gxsim.model.base.fields import python_names, unit_of
 from gxsim.model.k8s.operator_profile import KIND, Component, OperatorProfile, Override
 from gxsim.model.k8s.remedy_entry import OPERATOR_DOWN, VOLUME_RISKS, RemedyEntry
 from gxsim.util.nested_fields import field_at
+lazy from gxsim.loader.files.yaml_values import yaml_documents
 
 # A built-in profile is read only for a cluster with one of these label keys or ``app`` labels, to save start-up time.
 BUILT_IN_HINTS = {
@@ -50,8 +51,6 @@ def is_operator_profile(document: Document) -> bool:
 @cache
 def built_in_profile(name: str) -> OperatorProfile:
     """Return the profile that comes with gxsim under *name*, a key of ``BUILT_IN_HINTS``."""
-    from gxsim.loader.files.yaml_values import yaml_documents  # start-up time
-
     file = resources.files(__package__) / "profiles" / f"{name}.yaml"
     (document,) = yaml_documents(file.read_bytes())
     return read_profile(Document(document.value, file.name))

@@ -9,6 +9,7 @@ from gxsim.kube.apiserver.admission_context import object_namespace
 from gxsim.loader.files.documents import Document
 from gxsim.loader.objects.precedence import in_apply_order
 from gxsim.util.nested_fields import mapping_at, text_at
+lazy from gxsim.loader.files.yaml_values import parse_embedded_yaml
 
 DEFAULTS, DEFAULTS_KEY = "longhorn-default-setting", "default-setting.yaml"
 
@@ -16,8 +17,6 @@ DEFAULTS, DEFAULTS_KEY = "longhorn-default-setting", "default-setting.yaml"
 def build_default_settings(documents: Sequence[Document]) -> Iterator[Document]:
     """Yield the Settings that Longhorn creates from the manifest of its ConfigMap, which ``defaultSettings`` fills."""
     for config_map in find_manifests(documents, "ConfigMap", DEFAULTS)[-1:]:
-        from gxsim.loader.files.yaml_values import parse_embedded_yaml  # a JSON snapshot seldom needs PyYAML
-
         settings = parse_embedded_yaml(text_at(config_map.value, "data", DEFAULTS_KEY))
         for name, value in mapping_at(settings).items():
             metadata = {"name": name, "namespace": object_namespace(config_map.value)}

@@ -41,10 +41,8 @@ def check_releases(given: Sequence[ChartRelease], sources: Sequence[Sequence[Ren
     """Raise ScenarioError if a *given* release matches no chart, or has a name and matches several."""
     charts = [[rendering for rendering in side if rendering.chart] for side in sources]
     for release in given:
-        counts, where = (
-            [sum(rendering.named == release for rendering in side) for side in charts],
-            Argument("release", str(release)),
-        )
+        counts = [sum(rendering.named == release for rendering in side) for side in charts]
+        where = Argument("release", str(release))
         if not any(counts):
             names = ", ".join(sorted({rendering.chart for side in charts for rendering in side}))
             problem = f"expected one release for each of the charts {names}"

@@ -74,11 +74,8 @@ def _repository_name(url: str) -> str:
 @contextmanager
 def as_checkout_of(copy: Path, clone: Path) -> Iterator[None]:
     """Within this context, treat the folder *copy*, which has no ``.git``, as a checkout of the repository *clone*."""
-    token = _COPIES.set({**_COPIES.get({}), copy.resolve(): clone})
-    try:
+    with _COPIES.set({**_COPIES.get({}), copy.resolve(): clone}):
         yield
-    finally:
-        _COPIES.reset(token)
 
 
 def find_checkout(path: Path) -> Checkout | None:

@@ -68,7 +68,7 @@ def use_render_options(
 ) -> Iterator[None]:
     """Set rendering options within this context. Those that are not given keep their current value."""
     outer = current_render_options()
-    token = _OPTIONS.set(
+    with _OPTIONS.set(
         RenderOptions(
             tuple(map(Path, values)) or outer.values,
             tuple(releases) or outer.releases,
@@ -78,11 +78,8 @@ def use_render_options(
             excluded or outer.excluded,
             tuple(model_fields) or outer.model_fields,
         )
-    )
-    try:
+    ):
         yield
-    finally:
-        _OPTIONS.reset(token)
 
 
 def current_render_options() -> RenderOptions:
@@ -97,11 +94,8 @@ def is_excluded(path: Path) -> bool:
 @contextmanager
 def prefer_namespace(namespace: str) -> Iterator[None]:
     """Choose *namespace* in this context if a snapshot has a workload in several. ``default`` turns inference off."""
-    token = _ASKED.set(namespace)
-    try:
+    with _ASKED.set(namespace):
         yield
-    finally:
-        _ASKED.reset(token)
 
 
 def preferred_namespace() -> str:

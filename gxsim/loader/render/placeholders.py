@@ -11,6 +11,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
+lazy import tarfile
 
 from gxsim.loader.files.documents import Document, describe_document
 from gxsim.loader.files.reader import VARIABLE
@@ -119,8 +120,6 @@ def read_templates(files: Sequence[Path], folder: Path) -> Iterator[tuple[str, s
     """Yield the name and text of each chart template, including those in packed subcharts."""
     for file in files:
         if file.suffix == ".tgz":
-            import tarfile  # start-up time
-
             with suppress(tarfile.TarError, OSError, EOFError), tarfile.open(file) as archive:
                 for member in archive:
                     if "/templates/" in member.name and member.isfile() and (packed := archive.extractfile(member)):

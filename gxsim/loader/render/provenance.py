@@ -15,6 +15,7 @@ from gxsim.loader.render.subcharts import read_dependencies
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.origin import DeployTool, OwningRelease
 from gxsim.util.nested_fields import walk_leaves
+lazy from gxsim.loader.files.yaml_values import YamlError, yaml_documents
 
 FieldPath = tuple[str | int, ...]
 _EMBEDDING_KEYS = ("patch", "values", ".yaml", ".yml")  # endings of the keys whose strings hold YAML
@@ -77,8 +78,6 @@ def _index(value: Any, at: _Leaf) -> Iterator[tuple[str, _Leaf]]:
 
 def _index_embedded(text: str, at: _Leaf) -> Iterator[tuple[str, _Leaf]]:
     """Index the YAML in a string. Its lines are those of the file only in a literal block."""
-    from gxsim.loader.files.yaml_values import YamlError, yaml_documents  # start-up time
-
     first_line, is_block = int(at.document.at(at.path).rpartition(":")[2]), at.document.is_block_at(at.path)
     with suppress(YamlError):
         for value, line, node, *_ in yaml_documents(text.encode()):

@@ -13,6 +13,8 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any, NamedTuple
 
+lazy import yaml
+
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.files.default_namespace import in_namespace
 from gxsim.loader.files.field_effects import is_decisive
@@ -266,10 +268,8 @@ def prepare_rendering(
     rendering.files, rendering.values = [*chart_files(folder), *on_disk], on_disk
     rendering.inline_values = [*map(read_mapping, values[len(on_disk) :])]
     metadata = read_mapping(folder / CHART)
-    rendering.chart, rendering.is_deployable = (
-        str(metadata.get("name") or folder.name),
-        metadata.get("type") != "library",
-    )
+    rendering.chart = str(metadata.get("name") or folder.name)
+    rendering.is_deployable = metadata.get("type") != "library"
     rendering.named = _find_release(releases, rendering)
     _, rendering.namespace, name = rendering.named or ChartRelease()
     rendering.release = name or _default_release_name(folder)
@@ -323,8 +323,6 @@ def _serialize(value: dict[str, Any]) -> bytes:
     text = json.dumps(value, default=str)
     if "${" not in text:
         return text.encode()
-    import yaml  # start-up time
-
     return yaml.safe_dump(json.loads(text), sort_keys=False).encode()
 
 

@@ -12,6 +12,7 @@ from typing import Any
 
 from gxsim.errors import ScenarioError
 from gxsim.loader.files.cache import cache_for
+lazy from gxsim.loader.files.yaml_values import YamlError, yaml_documents
 
 MISSING_TOOL = "which is not on the PATH"
 TIMEOUT_S = 300
@@ -89,8 +90,6 @@ def run_once(key: str, folder: Path, run: Callable[[], str]) -> str:
 
 def parse_objects(text: str, folder: Path) -> list[dict[str, Any]]:
     """Return the mappings in a tool's output. They may be shared, so never mutate them. Raises ScenarioError."""
-    from gxsim.loader.files.yaml_values import YamlError, yaml_documents  # start-up time
-
     parsed = cache_for("rendered objects")
     if parsed is not None and text in parsed:
         return list(parsed[text])

@@ -49,11 +49,8 @@ def require_reading(must_read: Callable[[Path], bool]) -> Iterator[None]:
 
     They fail if they are encrypted or broken. Other unread paths matter only for the capacity that they may take.
     """
-    token = _MUST_READ.set(must_read)
-    try:
+    with _MUST_READ.set(must_read):
         yield
-    finally:
-        _MUST_READ.reset(token)
 
 
 def find_encrypted_files(files: Iterable[Path]) -> list[UnreadPath]:

@@ -9,14 +9,13 @@ from contextvars import ContextVar
 from dataclasses import dataclass, field
 from enum import Enum
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from gxsim.errors import ScenarioError
 from gxsim.model.base.notes import UNKNOWN, NoGap, Note, NoteCode
 from gxsim.util.sentences import Option, Sentence
-
-if TYPE_CHECKING:
-    from gxsim.loader.render.checkout import Checkout
+lazy from gxsim.loader.render.checkout import Checkout
+lazy from gxsim.util.credentials import mask_text
 
 ANYWHERE = "*"  # the pattern of a release whose path is unknown
 PULL_REQUEST_GENERATOR = "generator pullRequest"  # the detail of an ApplicationSet that deploys open pull requests
@@ -54,8 +53,6 @@ def mask_urls(text: str) -> str:
     """Mask the credentials in the URLs within *text*. Reports end up in pull requests."""
     if not _URL.search(text):
         return text
-    from gxsim.util.credentials import mask_text  # compiling its patterns would slow down every command
-
     return _URL.sub(lambda url: mask_text(url[0]), text)
 
 

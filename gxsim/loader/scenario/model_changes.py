@@ -22,6 +22,7 @@ from gxsim.model.k8s.metrics import MEASURED
 from gxsim.model.spec.model import Model
 from gxsim.util.nested_fields import field_at
 from gxsim.util.units import counted, listed
+lazy from gxsim.loader.files.yaml_values import YamlError, yaml_documents
 
 EXTENDS = ("spec", "extends")
 APPENDS = "+"  # before the = of an assignment
@@ -198,8 +199,6 @@ def _reject_invalid_values(document: Document, assignments: Sequence[str]) -> No
 
 def _parse_assignment(assignment: str) -> tuple[FieldPath, Any]:
     """Parse ``model:PATH=VALUE`` or ``+=``. The value is YAML, and ``null`` removes the field."""
-    from gxsim.loader.files.yaml_values import YamlError, yaml_documents  # start-up time
-
     path, _, text = assignment.removeprefix(MODEL_PREFIX).partition("=")
     steps = list(parse_field_path(path.strip().removesuffix(APPENDS).removeprefix("spec.")))
     if not steps or not text.strip():

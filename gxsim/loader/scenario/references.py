@@ -336,10 +336,8 @@ def _unmatched(
     *field* is the Model list and the field of its entries that holds the patterns. Names that another specific pattern
     covers are not suggested.
     """
-    narrow, every = (
-        GlobPatterns(pattern for pattern in patterns if pattern.rpartition("/")[2] != "*"),
-        GlobPatterns(patterns),
-    )
+    narrow = GlobPatterns(pattern for pattern in patterns if pattern.rpartition("/")[2] != "*")
+    every = GlobPatterns(patterns)
     others = [name for name in names if narrow.first(name) is None]
     matched = {index for name in names for index in every.matching(name)}
     for index, pattern in enumerate(patterns):

@@ -49,6 +49,7 @@ from gxsim.model.k8s.metrics import (
 from gxsim.model.k8s.pod import Pod
 from gxsim.util.grouping import group_by
 from gxsim.util.units import counted, human_bytes, human_cpu, listed, parse_quantity
+lazy from gxsim.loader.traces.table import build_traces, notes_on_broken_traces
 
 Amounts = NDArray[np.float64]  # (2,) CPU in millicores and memory in bytes
 
@@ -139,8 +140,6 @@ def with_metrics(cluster: Cluster, documents: Sequence[Document], flaws: Problem
         calls=tuple(sorted({call for file in files for call in file.calls or ()})),
     )
     if batches := [file.spans for file in files if file.spans]:
-        from gxsim.loader.traces.table import build_traces, notes_on_broken_traces  # start-up time
-
         traces = build_traces(batches)
         measured = replace(measured, traces=traces)
         flaws.notes += notes_on_broken_traces(traces)

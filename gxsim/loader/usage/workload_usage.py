@@ -124,11 +124,9 @@ def _match_series(
         if any(subject.workload for subject in subjects.values()):
             notes.append(note(category=ASSUMED, reason="a workload's values are those of each of its pods", first=True))
     namespaces = _infer_namespaces(names, subjects.values(), document)
-    nodes, resolved, unmatched = (
-        {node.name for node in cluster.nodes},
-        dict[UsageSubject, UsageSubject](),
-        set[UsageSubject](),
-    )
+    nodes = {node.name for node in cluster.nodes}
+    resolved = dict[UsageSubject, UsageSubject]()
+    unmatched = set[UsageSubject]()
     for written, subject in subjects.items():
         subject = subject._replace(namespace=subject.namespace or namespaces.get(subject, ""))
         if subject.node in nodes or subject.namespace in _workloads(names, subject):

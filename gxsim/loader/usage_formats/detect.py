@@ -7,6 +7,7 @@ import re
 
 from gxsim.loader.usage_formats.series import UsageFile
 from gxsim.util.shell_command import InputFromOptions
+lazy from gxsim.loader.usage_formats import kubectl_top, prometheus, tables
 
 FIRST_BYTES = 4096
 _MANIFEST = re.compile(rb'^apiVersion: |\A\s*\{\s*"(?:apiVersion|kind)"', re.MULTILINE)
@@ -23,15 +24,11 @@ def is_usage(data: bytes) -> bool:
     head = data[:FIRST_BYTES]
     if _MANIFEST.search(head):
         return False
-    from gxsim.loader.usage_formats import kubectl_top, prometheus, tables
-
     return prometheus.is_response(head) or kubectl_top.is_top(head) or tables.is_csv(head)
 
 
 def read_usage(file: str, data: bytes) -> UsageFile:
     """Parse *data*, which must satisfy ``is_usage``. Raises ScenarioError."""
-    from gxsim.loader.usage_formats import kubectl_top, prometheus, tables
-
     head = data[:FIRST_BYTES]
     if prometheus.is_response(head):
         return prometheus.read_response(file, data)
