@@ -1,8 +1,9 @@
 """Default, validate and admit objects as the API server does, and record those that it rejects."""
 
 import marshal
-from collections.abc import Collection, Iterable, Sequence
-from functools import partial
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from functools import partial, reduce
 
 from msgspec.json import encode
 
@@ -19,11 +20,11 @@ from gxsim.kube.apiserver.defaulting import default_and_mutate, default_fields, 
 from gxsim.kube.apiserver.field_errors import FORBIDDEN, REQUIRED, UNDECODABLE, FieldError
 from gxsim.kube.apiserver.kinds import Identity, lookup_kind
 from gxsim.kube.apiserver.pod_security import validate_pod_security_labels
+from gxsim.kube.apiserver.quota import ScopedQuota, UsageByQuota, add_usage, check_quotas, parse_quota, usage_by_quota
 from gxsim.kube.apiserver.versions import convert_to_current_version
 from gxsim.kube.decode.pods import WRITTEN
 from gxsim.loader.apply.existing import existing_objects
 from gxsim.loader.apply.object_index import Applied, is_modelled
-from gxsim.loader.apply.object_quotas import find_over_quota
 from gxsim.loader.files.cache import cache_for
 from gxsim.loader.files.documents import Document
 from gxsim.loader.files.problems import ProblemCollector
@@ -262,3 +263,48 @@ def _admit_pod(pod: Object, context: AdmissionContext, specs: AdmittedSpecs) -> 
     if (spec := specs.get(content)) is None:
         spec = specs[content] = default_and_mutate(pod, context)["spec"]
     return {**pod, "metadata": without_nulls(pod["metadata"]), "spec": spec}
+
+
+def find_over_quota(live: Mapping[Identity, Object], new: Mapping[Identity, Object]) -> dict[Identity, str]:
+    """Create the *new* objects in order next to the *live* ones, and return the quota message for each rejection.
+
+    A new quota counts everything that exists by then and applies to what follows. Usage is summed from the live
+    objects, not read from ``status.used``, because a manifest may stand for an existing object that the input lacks.
+    Pods of controllers are checked when they are created.
+    """
+    limited = {key[2] for key in (*live, *new) if key[1] == "ResourceQuota"} & {key[2] for key in new}
+    present = defaultdict[str, list[Object]](list)
+    for key, obj in live.items():
+        if key[2] in limited:
+            present[key[2]].append(obj)
+    counted = {namespace: _quotas_and_usage(present[namespace]) for namespace in limited}
+    reasons = {}
+    for key, obj in new.items():
+        namespace = key[2]
+        if namespace not in limited:
+            continue
+        quotas, used = counted[namespace]
+        if denial := check_quotas(quotas, used, obj):
+            reasons[key] = denial.problem
+            continue
+        present[namespace].append(obj)
+        if key[1] == "ResourceQuota":
+            counted[namespace] = _quotas_and_usage(present[namespace])
+        else:
+            counted[namespace] = quotas, add_usage(used, _quota_usage(obj, quotas))
+    return reasons
+
+
+def _quotas_and_usage(objects: Sequence[Object]) -> tuple[list[ScopedQuota], UsageByQuota]:
+    """Return the quotas among the *objects* of one namespace, and the total usage of those objects."""
+    quotas = [parse_quota(obj) for obj in objects if obj["kind"] == "ResourceQuota"]
+    return quotas, reduce(add_usage, (_quota_usage(obj, quotas) for obj in objects), {})
+
+
+def _quota_usage(obj: Object, quotas: list[ScopedQuota]) -> UsageByQuota:
+    """Return what *obj* uses of *quotas*. Finished pods and unreadable objects use nothing."""
+    try:
+        is_finished = obj["kind"] == "Pod" and (obj.get("status") or {}).get("phase") in ("Succeeded", "Failed")
+        return {} if is_finished else usage_by_quota(quotas, obj)
+    except READ_ERRORS:
+        return {}

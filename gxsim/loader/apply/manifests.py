@@ -26,7 +26,6 @@ from gxsim.loader.apply.admission import (
     with_admitted_template,
 )
 from gxsim.loader.apply.existing import existing_objects
-from gxsim.loader.apply.hook_jobs import read_hook_jobs
 from gxsim.loader.apply.injection import with_injection
 from gxsim.loader.apply.missing_status import with_assumed_status
 from gxsim.loader.apply.object_index import Applied, index_objects, is_modelled
@@ -48,9 +47,10 @@ from gxsim.loader.files.monitoring_files import find_simulated_servers
 from gxsim.loader.files.partial_objects import merge_partial_objects
 from gxsim.loader.files.problems import ProblemCollector
 from gxsim.loader.files.size_limits import check_size
-from gxsim.loader.objects.hooks import always_recreating_tool
+from gxsim.loader.objects.hooks import always_recreating_tool, find_hook_key
 from gxsim.loader.objects.hpa import parse_hpas
 from gxsim.loader.objects.network_policies import notes_on_missing_namespaces
+from gxsim.loader.objects.not_modelled import notes_on_missing_runtime_classes
 from gxsim.loader.objects.objects import WORKLOADS, assemble_cluster
 from gxsim.loader.objects.precedence import in_apply_order, is_from_server, is_live
 from gxsim.loader.objects.priorities import (
@@ -59,12 +59,12 @@ from gxsim.loader.objects.priorities import (
     notes_on_explicit_priorities,
 )
 from gxsim.loader.objects.replacements import find_replacements
-from gxsim.loader.objects.unmodelled_pod_fields import notes_on_missing_runtime_classes
 from gxsim.loader.operators.detection import with_operators
 from gxsim.loader.operators.documents import is_operator_profile
 from gxsim.loader.operators.leader_labels import with_leader_labels_followed
 from gxsim.loader.usage.metrics import is_metrics, with_metrics
-from gxsim.model.k8s.cluster import POD_REPLACING_KINDS, Cluster
+from gxsim.model.base.notes import LEFT_OUT
+from gxsim.model.k8s.cluster import POD_REPLACING_KINDS, Cluster, Workload
 from gxsim.model.k8s.denial import Denial
 from gxsim.model.k8s.rbac import RBAC_KINDS
 from gxsim.model.k8s.snapshot_header import UNKNOWN_KIND, SnapshotHeader
@@ -323,3 +323,27 @@ def without_written(value: Any) -> Any:
     if not isinstance(value, dict):
         return value
     return {name: without_written(part) for name, part in value.items() if name != WRITTEN or "spec" not in value}
+
+
+def read_hook_jobs(hooks: Applied, context: AdmissionContext, flaws: ProblemCollector) -> tuple[Workload, ...]:
+    """Admit and convert *hooks*, each under its ``find_hook_key``. A Pod is read as a Job of one pod.
+
+    Those that the API server rejects are noted in *flaws*. Other notes on hooks cannot change any answer.
+    """
+    jobs = []
+    for document, obj in hooks.values():
+        problems = ProblemCollector()
+        admitted = admit(document, obj, context, problems)
+        if admitted is None:
+            flaws.notes += (note for note in problems.notes if note.category == LEFT_OUT)
+        elif obj["kind"] == "Pod":
+            admitted = admit(document, _as_job(obj), context, ProblemCollector())
+        if admitted and (key := find_hook_key(document)):
+            converted = assemble_cluster([(admitted, document)], on_error=lambda *_: None).workloads
+            jobs += [replace(job, kind=key[0], name=key[2]) for job in converted]
+    return tuple(jobs)
+
+
+def _as_job(pod: Object) -> Object:
+    template = {"metadata": {"labels": pod["metadata"].get("labels")}, "spec": pod["spec"] | {"restartPolicy": "Never"}}
+    return {"apiVersion": "batch/v1", "kind": "Job", "metadata": pod["metadata"], "spec": {"template": template}}

@@ -1,17 +1,16 @@
 """Apply manifests to the live objects of a snapshot, and link each changed object to its live version."""
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from typing import Any
 
 from gxsim.kube.apiserver.admission_context import AdmissionContext, Object
-from gxsim.kube.apiserver.apply import apply_manifest, validate_update
+from gxsim.kube.apiserver.apply import apply_manifest, normalize_for_comparison, validate_update
 from gxsim.kube.apiserver.decoding import drop_unknown_fields, find_decoding_errors
 from gxsim.kube.apiserver.defaulting import default_fields
 from gxsim.kube.apiserver.kinds import Identity, lookup_kind
 from gxsim.kube.apiserver.merge import last_applied
 from gxsim.loader.apply.admission import admit, drop_and_note_unknown_fields, find_new_violations, find_violations
-from gxsim.loader.apply.kept_fields import describe_kept_fields
 from gxsim.loader.apply.object_index import Applied
 from gxsim.loader.files.cache import cache_for
 from gxsim.loader.files.documents import Document, describe_document
@@ -20,6 +19,8 @@ from gxsim.loader.objects.hooks import recreating_tool
 from gxsim.loader.objects.objects import WORKLOADS, parse_node, parse_service, parse_workload
 from gxsim.model.base.notes import ASSUMED, Note, NoteCode
 from gxsim.model.k8s.cluster import POD_REPLACING_KINDS, Cluster, Workload
+from gxsim.util.nested_fields import mapping_at
+from gxsim.util.units import listed
 
 # Annotation and label prefixes: helm pkg/action/validate.go, argo-cd common/common.go,
 # fluxcd.io/flux/components/kustomize.
@@ -29,6 +30,13 @@ _DEPLOY_TOOL_PREFIXES = (
     "kustomize.toolkit.fluxcd.io/",
     "helm.toolkit.fluxcd.io/",
 )
+# Pod spec fields that decide where a pod can run and that the API server never defaults.
+_PLACEMENT_FIELDS = (
+    *("nodeName", "nodeSelector", "affinity", "tolerations", "topologySpreadConstraints"),
+    *("priorityClassName", "runtimeClassName", "hostNetwork"),
+)
+# Volume sources whose data or path exists only on some nodes.
+_NODE_BOUND_SOURCES = ("persistentVolumeClaim", "ephemeral", "hostPath")
 
 
 def link_live_versions(
@@ -148,3 +156,47 @@ def _pod_template(obj: Object) -> tuple[Any, ...]:
     template = obj["spec"].get("template") or {}
     metadata = template.get("metadata") or {}
     return metadata.get("labels") or {}, metadata.get("annotations") or {}, template.get("spec")
+
+
+# ---- fields that a live object keeps --------------------------------------------------------------------------------
+# Webhooks and operators also write to live objects, and a snapshot rarely includes Helm's last release. Without a
+# record of who set a field, gxsim keeps it and says so.
+
+
+def describe_kept_fields(live: Object, manifest: Object, after: Object, *, autoscaled: bool) -> str:
+    """Describe the fields of *live* that survive applying *manifest* but that Helm might remove. Return "" if none do.
+
+    *after* is the merged object. Only fields that affect the replica count or placement are reported, and replicas are
+    ignored if the workload is *autoscaled*. ``kubectl apply`` removes what it applied before. ``helm upgrade`` removes
+    what the last release had (``createPatch`` in helm pkg/kube/client.go), which only ``managedFields`` reveal.
+    """
+    if live["kind"] not in POD_REPLACING_KINDS or last_applied(live) is not None:
+        return ""
+    written, stored = (default_fields(dict(obj)) for obj in (manifest, after))
+    if written["spec"] == stored["spec"]:
+        return ""
+    old, new = (normalize_for_comparison(obj, live["kind"])["spec"] for obj in (written, stored))
+    names = [] if autoscaled or old.get("replicas") == new.get("replicas") else ["replicas"]
+    names += _kept_pod_fields(mapping_at(old, "template", "spec"), mapping_at(new, "template", "spec"))
+    if not names:
+        return ""
+    return (
+        f"keeps {listed(names)} although the manifest omits it, as kubectl apply does; to simulate helm upgrade, "
+        "take the snapshot with --show-managed-fields"
+    )
+
+
+def _kept_pod_fields(manifest: Mapping[str, Any], after: Mapping[str, Any]) -> Iterator[str]:
+    """Yield the placement fields, containers and volumes that the pod spec *after* has beyond *manifest*."""
+    yield from (name for name in _PLACEMENT_FIELDS if after.get(name) != manifest.get(name))
+    for field in ("initContainers", "containers"):
+        known = {container.get("name"): container for container in manifest.get(field) or ()}
+        for container in after.get(field) or ():
+            if container.get("name") not in known:
+                yield f"container {container['name']}"
+            elif container.get("resources") != known[container.get("name")].get("resources"):
+                yield f"resources of container {container['name']}"
+    volumes = {volume.get("name") for volume in manifest.get("volumes") or ()}
+    for volume in after.get("volumes") or ():
+        if volume.get("name") not in volumes and any(source in volume for source in _NODE_BOUND_SOURCES):
+            yield f"volume {volume['name']}"

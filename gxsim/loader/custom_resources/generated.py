@@ -2,19 +2,28 @@
 
 from collections.abc import Sequence
 
+from gxsim.kube.apiserver.admission_context import object_namespace
 from gxsim.loader.custom_resources import cloudnative_pg, prometheus_operator
 from gxsim.loader.custom_resources.argo_rollouts import with_rollouts_as_deployments
 from gxsim.loader.custom_resources.keda import with_custom_hpas, with_keda_hpas
-from gxsim.loader.custom_resources.longhorn import with_instance_manager_stand_in
 from gxsim.loader.custom_resources.managed_secrets import with_managed_secrets
-from gxsim.loader.custom_resources.operator_workloads import list_template_inputs, with_operator_workloads
+from gxsim.loader.custom_resources.operator_workloads import (
+    GENERATED_FOR,
+    list_template_inputs,
+    with_operator_workloads,
+)
 from gxsim.loader.custom_resources.read_fields import index_read_fields
 from gxsim.loader.custom_resources.scaled_workloads import with_scaled_workloads
 from gxsim.loader.files.documents import Document, value_at
 from gxsim.loader.files.monitoring_files import is_generated
+from gxsim.loader.operators.instance_managers import COMPONENT_LABEL, INSTANCE_MANAGER
+from gxsim.loader.operators.longhorn_disks import find_manifests
 from gxsim.model.base.notes import Note
-from gxsim.model.k8s.cluster import STAND_IN
+from gxsim.model.k8s.cluster import RUNNING_KINDS, STAND_IN
 from gxsim.util.nested_fields import find_differences, mapping_at
+
+LONGHORN_MANAGER = "longhorn-manager"  # the DaemonSet in longhorn/longhorn: chart/templates/daemonset-sa.yaml
+COPIED_FIELDS = ("nodeSelector", "tolerations", "priorityClassName")
 
 
 def with_generated_objects(
@@ -72,3 +81,33 @@ def is_read_by_generator(resource: Document, field: str, documents: Sequence[Doc
     if prometheus_operator.is_server_manifest(resource):
         return section in prometheus_operator.READ_FIELDS and any(map(is_generated, documents))
     return resource in list_template_inputs(documents) and index_read_fields()[resource.identity[:2]].is_read(field)
+
+
+def with_instance_manager_stand_in(documents: Sequence[Document]) -> list[Document]:
+    """Return *documents* with a DaemonSet for the instance managers, if they install Longhorn and have no live pods.
+
+    Its pods request no CPU, because their share depends on the size of each node.
+    """
+    managers = find_manifests(documents, "DaemonSet", LONGHORN_MANAGER)
+    if not managers or find_manifests(documents, "DaemonSet", INSTANCE_MANAGER):
+        return list(documents)
+    if any(document.is_live and document.kind in RUNNING_KINDS for document in documents):
+        return list(documents)
+    manager, labels = managers[-1], {COMPONENT_LABEL: INSTANCE_MANAGER}
+    manager_pod = mapping_at(manager.value, "spec", "template", "spec")
+    pod = {field: manager_pod[field] for field in COPIED_FIELDS if field in manager_pod}
+    pod["containers"] = [{"name": INSTANCE_MANAGER, "image": "longhornio/longhorn-instance-manager"}]
+    namespace = object_namespace(manager.value)
+    metadata = {
+        "name": INSTANCE_MANAGER,
+        "namespace": namespace,
+        "labels": mapping_at(manager.value, "metadata", "labels"),  # so that it is part of the same application
+        "annotations": {GENERATED_FOR: f"DaemonSet/{namespace}/{LONGHORN_MANAGER}"},
+    }
+    daemon_set = {
+        "apiVersion": "apps/v1",
+        "kind": "DaemonSet",
+        "metadata": metadata,
+        "spec": {"selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": pod}},
+    }
+    return [*documents, manager.with_value(daemon_set)]

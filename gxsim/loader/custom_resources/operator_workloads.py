@@ -5,22 +5,22 @@ one, so the pods of a new resource remain a gap there, unless the resource says 
 """
 
 from collections import defaultdict
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from gxsim.kube.apiserver.admission_context import object_name, object_namespace
-from gxsim.loader.custom_resources.embedded_specs import find_embedded_specs
 from gxsim.loader.custom_resources.template_filler import Places, TemplateFiller, WrittenValue, to_plain
 from gxsim.loader.files.documents import Document
 from gxsim.loader.objects.precedence import in_apply_order
 from gxsim.loader.scenario.strategic_patch import PatchedDocument
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.catalogue.manifest_templates import Link, OperatorTemplate
-from gxsim.model.catalogue.operator_objects import OPERATOR_TEMPLATES
+from gxsim.model.catalogue.operator_objects import EMBEDDED_SPECS, OPERATOR_TEMPLATES
 from gxsim.model.k8s.cluster import RUNNING_KINDS
 from gxsim.model.k8s.pod import STORE_ANNOTATION
 from gxsim.model.k8s.replacement import REPLACES
 from gxsim.util.nested_fields import mapping_at, text_at
+lazy from gxsim.loader.files.yaml_values import parse_embedded_yaml
 
 GENERATED_FOR = "gxsim/generated-for"  # annotation with KIND/NAMESPACE/NAME of the custom resource
 TEMPLATES = {(template.group, template.kind): template for template in OPERATOR_TEMPLATES}
@@ -173,3 +173,14 @@ def _is_workload_among(generated: Document, given: Sequence[Document]) -> bool:
         if document.identity == generated.identity or has_same_pods:
             return True
     return False
+
+
+def find_embedded_specs(documents: Iterable[Document]) -> Iterator[tuple[tuple[str, str], WrittenValue]]:
+    """Yield the API group and kind of each configuration that *documents* have, and its last version as a resource."""
+    config_maps = [document for document in documents if document.kind == "ConfigMap"]
+    for embedded in EMBEDDED_SPECS:
+        versions = [document for document in config_maps if embedded.key in mapping_at(document.value, "data")]
+        for document in in_apply_order(versions)[-1:]:
+            settings = parse_embedded_yaml(text_at(document.value, "data", embedded.key))
+            if spec := mapping_at(settings, embedded.field):
+                yield (embedded.group, embedded.kind), WrittenValue({"kind": embedded.kind, "spec": spec}, document)

@@ -8,13 +8,14 @@ from collections.abc import Callable, Mapping, Sequence
 from datetime import date
 from functools import wraps
 from pathlib import Path
-from typing import Any, Protocol, TypeGuard
-
-lazy import pandas
+from typing import TYPE_CHECKING, Any, Protocol, TypeGuard
 
 from gxsim.errors import ScenarioError
 from gxsim.loader.usage_formats.detect import is_usage
 from gxsim.util.memory_files import DICT_PREFIX, MemoryFile, count_mounted, mounted
+
+if TYPE_CHECKING:
+    import pandas
 
 File = str | Path
 Document = File | Mapping[str, Any]

@@ -27,11 +27,8 @@ class DamagedFileError(ScenarioError):
 def skipped_files() -> Iterator[list[Note]]:
     """Yield a list that receives a note for each file skipped in this context."""
     notes = list[Note]()
-    token = _SKIPPED.set(notes)
-    try:
+    with _SKIPPED.set(notes):
         yield notes
-    finally:
-        _SKIPPED.reset(token)
 
 
 def record_skipped(note: Note) -> Note:

@@ -18,10 +18,17 @@ from typing import Any
 from gxsim.errors import ScenarioError
 from gxsim.loader.files.documents import Document
 from gxsim.loader.files.field_effects import is_decisive
-from gxsim.loader.gitops.artifacts import EXTERNAL_ARTIFACT, find_artifact
 from gxsim.loader.gitops.builder import SKIP_SCHEMA, Builder, RenderContext
 from gxsim.loader.gitops.releases import Key, Object, Release, ReleaseKind, key_of, merge_values
-from gxsim.loader.gitops.sources import GitSource, is_own_repository, list_resources, open_source, resolve_path
+from gxsim.loader.gitops.sources import (
+    EXTERNAL_ARTIFACT,
+    GitSource,
+    find_artifact,
+    is_own_repository,
+    list_resources,
+    open_source,
+    resolve_path,
+)
 from gxsim.loader.gitops.substitution import list_expansions, substitute_object
 from gxsim.loader.objects.unread_values import (
     VariableOrigin,
@@ -33,12 +40,11 @@ from gxsim.loader.render.chart_cache import cached_chart, is_pinned
 from gxsim.loader.render.checkout import Checkout
 from gxsim.loader.render.kustomization import build_kustomization, scan_kustomization
 from gxsim.loader.render.options import is_excluded
-from gxsim.loader.render.placeholders import placeholder_note
+from gxsim.loader.render.placeholders import find_placeholders, placeholder_for, placeholder_note, repair_placeholders
 from gxsim.loader.render.provenance import RenderedDocument, sources_of
 from gxsim.loader.render.subcharts import CHART, read_mapping
 from gxsim.loader.render.tools import kustomize_command, parse_objects, to_json
 from gxsim.loader.render.unrendered import ANYWHERE, CannotRender, RemoteSource, UnrenderedCause, UnrenderedPart
-from gxsim.loader.render.valid_placeholders import find_placeholders, placeholder_for, repair_placeholders
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.util.nested_fields import field_at, list_at, mapping_at, text_at

@@ -1,7 +1,8 @@
 """Follow releases until nothing new appears, as the controllers of Flux and Argo CD would."""
 
 import os
-from collections.abc import Callable, Iterable, Sequence
+import re
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextvars import copy_context
 from dataclasses import dataclass, field, replace
@@ -10,12 +11,13 @@ from pathlib import Path
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.files.documents import Document
 from gxsim.loader.files.field_effects import Conflict
+from gxsim.loader.files.live_releases import find_source_path
 from gxsim.loader.gitops import flux
 from gxsim.loader.gitops.application_sets import MAX_APPLICATIONS, render_application_set
 from gxsim.loader.gitops.argo import render_application
 from gxsim.loader.gitops.builder import Builder, RenderContext
 from gxsim.loader.gitops.reach import as_pattern, reach_of, written_paths
-from gxsim.loader.gitops.releases import IN_CLUSTER, Key, Release, ReleaseKind, key_of, release_kind
+from gxsim.loader.gitops.releases import IN_CLUSTER, Key, Object, Release, ReleaseKind, key_of, release_kind
 from gxsim.loader.gitops.sources import included_files
 from gxsim.loader.gitops.targets import target_folders
 from gxsim.loader.objects.duplicates import note_conflict, note_override
@@ -35,8 +37,9 @@ from gxsim.loader.render.unrendered import (
 )
 from gxsim.model.base.notes import LOCAL_ACTIONS, Note
 from gxsim.model.base.object_ref import ObjectRef
+from gxsim.model.base.origin import DeployTool, IgnoredField, OwningRelease
 from gxsim.model.k8s.cluster import POD_REPLACING_KINDS
-from gxsim.util.nested_fields import find_differences, mapping_at, text_at
+from gxsim.util.nested_fields import field_at, find_differences, list_at, mapping_at, text_at
 
 MAX_DEPTH = 16
 MAX_THREADS = 8
@@ -55,6 +58,7 @@ _RENDERERS: dict[ReleaseKind, Callable[[Builder], None]] = {
     ReleaseKind.APPLICATION: render_application,
     ReleaseKind.APPLICATION_SET: render_application_set,
 }
+_FINALIZER = "resources-finalizer.argocd.argoproj.io"
 
 
 @dataclass(slots=True)
@@ -295,3 +299,82 @@ def created_namespaces(builders: Iterable[Builder], context: RenderContext) -> l
             obj = {"apiVersion": "v1", "kind": "Namespace", "metadata": {**managed, "name": name}}
             documents.append(RenderedDocument(obj, anchor(release.document)))
     return documents
+
+
+# ---- when a release deletes, recreates or leaves its objects --------------------------------------------------------
+# Sources: kustomize-controller docs/spec/v1/kustomizations.md and finalizerShouldDeleteResources; helm-controller
+# reconcileDelete and ReleaseTargetChanged; argo-cd docs/user-guide/sync-options.md and
+# docs/operator-manual/applicationset/Application-Deletion.md.
+
+
+def describe_releases(builders: Iterable[Builder]) -> list[OwningRelease]:
+    """Return the release of each of *builders*, and make it the owner of their documents. Parents come first."""
+    releases = dict[tuple[str, Key], OwningRelease]()
+    for builder in builders:
+        release, document = builder.release, builder.release.document
+        parent = releases.get((release.parents[-1].cluster, release.parents[-1].key)) if release.parents else None
+        owner = OwningRelease(
+            ref=ObjectRef(*release.key),
+            tool=DeployTool.FLUX,
+            file=document.file,
+            line=document.line,
+            metadata=mapping_at(document.value, "metadata"),
+            source_path=find_source_path(document.value),
+            cluster=builder.cluster,
+            parent=parent,
+            rejections=tuple(dict.fromkeys(builder.rejections)),
+        )
+        owner = releases[release.cluster, release.key] = _with_policy(owner, builder)
+        for output in builder.documents:
+            output.release = owner
+    return [*releases.values()]
+
+
+def _with_policy(owner: OwningRelease, builder: Builder) -> OwningRelease:
+    spec = builder.release.spec
+    match builder.release.kind:
+        case ReleaseKind.KUSTOMIZATION:
+            prunes, policy = spec.get("prune") is not False, text_at(spec, "deletionPolicy") or "MirrorPrune"
+            deletes = prunes if policy == "MirrorPrune" else policy != "Orphan"
+            deletes_objects = deletes and not spec.get("suspend")
+            return replace(owner, prunes=prunes, deletes_objects=deletes_objects, forces=bool(spec.get("force")))
+        case ReleaseKind.HELM_RELEASE:
+            deletes = not spec.get("suspend") and text_at(spec, "uninstall", "deletionPropagation") != "orphan"
+            return replace(owner, tool=DeployTool.HELM, deletes_objects=deletes, installation=builder.installation)
+        case ReleaseKind.APPLICATION:
+            return _with_application_policy(owner, builder)
+        case ReleaseKind.APPLICATION_SET:
+            prunes = text_at(spec, "syncPolicy", "applicationsSync") not in ("create-only", "create-update")
+            return replace(owner, tool=DeployTool.ARGO_CD, prunes=prunes)
+    return owner
+
+
+def _with_application_policy(owner: OwningRelease, builder: Builder) -> OwningRelease:
+    """Add the policy of an Application. Whoever syncs one by hand is assumed to prune."""
+    spec, parents = builder.release.spec, builder.release.parents
+    options = {*map(str, list_at(spec, "syncPolicy", "syncOptions"))}
+    automated = field_at(spec, "syncPolicy", "automated")
+    is_manual = automated is None or field_at(automated, "enabled") is False
+    has_finalizer = any(str(name).startswith(_FINALIZER) for name in list_at(owner.metadata, "finalizers"))
+    if parents and parents[-1].kind is ReleaseKind.APPLICATION_SET:
+        has_finalizer |= not field_at(parents[-1].spec, "syncPolicy", "preserveResourcesOnDeletion")
+    return replace(
+        owner,
+        tool=DeployTool.ARGO_CD,
+        prunes=(is_manual or bool(field_at(automated, "prune"))) and "Prune=false" not in options,
+        deletes_objects=has_finalizer and "Delete=false" not in options,
+        forces={"Replace=true", "Force=true"} <= options,
+        ignored_fields=tuple(_ignored_fields(spec)) if "RespectIgnoreDifferences=true" in options else (),
+    )
+
+
+def _ignored_fields(spec: Object) -> Iterator[IgnoredField]:
+    """Yield the JSON pointers of ``ignoreDifferences``, and those jq expressions that are plain paths."""
+    for entry in list_at(spec, "ignoreDifferences"):
+        objects = ObjectRef(*(text_at(entry, name) for name in ("kind", "namespace", "name")))
+        for pointer in map(str, list_at(entry, "jsonPointers")):
+            steps = (step.replace("~1", "/").replace("~0", "~") for step in pointer.split("/")[1:])
+            yield IgnoredField(objects, tuple(steps))
+        for expression in map(str, list_at(entry, "jqPathExpressions")):
+            if re.fullmatch(r"(\.\w+)+", expression):
+                yield IgnoredField(objects, tuple(expression.split(".")[1:]))

@@ -3,12 +3,14 @@
 from collections.abc import Mapping
 from dataclasses import dataclass
 from enum import Enum
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from gxsim.loader.files.documents import Document, value_at
 from gxsim.model.base.origin import FieldPath, Rejection
 from gxsim.util.nested_fields import mapping_at, text_at
-lazy from gxsim.loader.render.checkout import Checkout
+
+if TYPE_CHECKING:
+    from gxsim.loader.render.checkout import Checkout
 
 Object = Mapping[str, Any]
 Key = tuple[str, str, str]  # kind, namespace and name

@@ -23,9 +23,15 @@ from gxsim.loader.files.reader import read_documents
 from gxsim.loader.files.skipped_files import note_skipped_file
 from gxsim.loader.gitops.builder import Builder, RenderContext
 from gxsim.loader.gitops.entry_points import EntryPoints, find_entry_points
-from gxsim.loader.gitops.policies import describe_releases
 from gxsim.loader.gitops.reach import has_manifest, reach_of
-from gxsim.loader.gitops.reconcile import Reconciler, at_own_line, created_namespaces, describe_gaps, select_cluster
+from gxsim.loader.gitops.reconcile import (
+    Reconciler,
+    at_own_line,
+    created_namespaces,
+    describe_gaps,
+    describe_releases,
+    select_cluster,
+)
 from gxsim.loader.gitops.rejections import add_rejections
 from gxsim.loader.gitops.releases import Key, Release, key_of, release_kind
 from gxsim.loader.gitops.substitution import substitute_known

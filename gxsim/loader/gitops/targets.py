@@ -11,10 +11,9 @@ from gxsim.errors import ScenarioError
 from gxsim.loader.files.documents import Document
 from gxsim.loader.gitops import argo, flux
 from gxsim.loader.gitops.application_sets import render_application_set
-from gxsim.loader.gitops.artifacts import EXTERNAL_ARTIFACT
 from gxsim.loader.gitops.builder import Builder, RenderContext
 from gxsim.loader.gitops.releases import Release, ReleaseKind
-from gxsim.loader.gitops.sources import GitSource, is_working_tree
+from gxsim.loader.gitops.sources import EXTERNAL_ARTIFACT, GitSource, is_working_tree
 from gxsim.loader.render.checkout import Checkout, find_checkout
 from gxsim.loader.render.unrendered import CannotRender
 from gxsim.util.nested_fields import field_at, list_at, text_at

@@ -15,16 +15,21 @@ from enum import StrEnum
 from fnmatch import fnmatchcase
 
 from gxsim.errors import Argument, ScenarioError
-from gxsim.loader.files.fields import expected_names, nearest_name, suggest_name
+from gxsim.loader.files.documents import Document
+from gxsim.loader.files.fields import as_list, expected_names, nearest_name, suggest_name
 from gxsim.loader.node_pools.membership import group_by_pool
-from gxsim.loader.nodes.node_shape import TYPE, split_shape
-from gxsim.loader.nodes.node_words import matches_node_words
+from gxsim.loader.nodes.cloned_nodes import clone_node_documents, documents_by_name, is_clone_shape, parse_clone_shape
+from gxsim.loader.nodes.machine_types import machine_type_of
+from gxsim.loader.nodes.node_shape import EXAMPLE, TYPE, split_shape
+from gxsim.loader.nodes.typed_nodes import ExistingNode, resolve_machine_type
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.node import REGION_LABELS, ZONE_LABELS, Node
 from gxsim.model.k8s.node_names import is_short_node_name, shorten_node_names
-from gxsim.model.k8s.node_pool import NodePool
+from gxsim.model.k8s.node_pool import SPOT_LABELS, NodePool
 from gxsim.model.spec.model import FailureDomain
 from gxsim.util.units import counted
+
+SPOT_WORD, WORD_SEPARATOR = "spot", "+"
 
 
 class NodeSetKind(StrEnum):
@@ -280,3 +285,45 @@ def check_node_labels(labels: Mapping[str, str], nodes: Sequence[Node], path: st
             raise ScenarioError(path, f"node label {key!r} not found; {suggest_name(key, keys)}")
         if value not in values:
             raise ScenarioError(f"{path}.{key}", f"no node has {key} set to {value!r}; {suggest_name(value, values)}")
+
+
+# ---- node shapes that refer to existing nodes -----------------------------------------------------------------------
+
+
+def resolve_shape(shape: Argument, nodes: Sequence[ExistingNode]) -> list[str]:
+    """Expand a *shape* that names one of *nodes* or a machine type. Any other shape stays. Raises ScenarioError."""
+    fields = dict(split_shape(shape.value))
+    count = fields.pop("count", "1")
+    if fields.keys() == {TYPE} and (original := find_copied_node(shape, [node.name for node in nodes])):
+        return [f"like={original},count={count}"]
+    return resolve_machine_type(shape, nodes)
+
+
+def list_existing_nodes(documents: Sequence[Document]) -> list[ExistingNode]:
+    return [ExistingNode.from_document(*entry) for entry in documents_by_name(documents, "Node").items()]
+
+
+def expand_node_clones(documents: Sequence[Document], shapes: Sequence[str]) -> tuple[list[Document], list[str]]:
+    """Return *documents* plus the node clones that *shapes* request, and the remaining shapes. Raises ScenarioError."""
+    result, texts = list(documents), list[str]()
+    for shape in as_list(shapes):
+        texts += resolve_shape(Argument("node_shapes", shape), list_existing_nodes(documents))
+    for shape in filter(is_clone_shape, texts):
+        where = Argument("node_shapes", shape)
+        clones = parse_clone_shape(where)
+        nodes = tuple(Node(name=node.name, labels=node.labels) for node in list_existing_nodes(result))
+        if not nodes:
+            raise ScenarioError(where, "the input has no node to copy; specify one, for example ", EXAMPLE)
+        original = find_one_node(Cluster(nodes=nodes), clones.like, where)
+        result += clone_node_documents(
+            result, documents_by_name(result, "Node")[original.name], clones.count, clones.zone
+        )
+    return result, [shape for shape in texts if not is_clone_shape(shape)]
+
+
+def matches_node_words(text: str, labels: Mapping[str, str]) -> bool:
+    """Return True if each word of *text* is the machine type in *labels*, or is ``spot`` for a Spot node."""
+    words = {machine_type_of(labels).lower()} - {""}
+    if any(str(labels.get(key, "")).lower() == value for key, value in SPOT_LABELS.items()):
+        words.add(SPOT_WORD)
+    return words.issuperset(text.lower().split(WORD_SEPARATOR))

@@ -1,8 +1,9 @@
-"""Build nodes from node shapes such as ``count=4,cpu=16,memory=64Gi``."""
+"""Build nodes from node shapes such as ``count=4,cpu=16,memory=64Gi``, and write them as manifests."""
 
 import itertools
 import re
 from collections.abc import Container, Iterable, Mapping, Sequence
+from typing import Any
 
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.files.fields import suggest_name
@@ -187,3 +188,14 @@ def build_nodes_from_shapes(shapes: Sequence[str], taken: Iterable[str] = ()) ->
         nodes += build_nodes(shape, names)
         names.update(node.name for node in nodes)
     return tuple(nodes)
+
+
+def build_node_manifest(node: Node) -> dict[str, Any]:
+    """Build the manifest of a *node* that gxsim has created, with its labels, resources and taints."""
+    amounts = {name: f"{amount}m" if name == "cpu" else str(amount) for name, amount in node.allocatable.items()}
+    metadata = {"name": node.name, "labels": dict(node.labels), "annotations": dict(node.annotations)}
+    manifest: dict[str, Any] = {"apiVersion": "v1", "kind": "Node", "metadata": metadata}
+    if node.taints:
+        taints = [{"key": taint.key, "value": taint.value, "effect": taint.effect} for taint in node.taints]
+        manifest["spec"] = {"taints": taints}
+    return manifest | {"status": {"allocatable": amounts, "capacity": amounts}}

@@ -1,23 +1,37 @@
-"""Convert the policies and status of a Job."""
+"""Convert what only batch workloads have: the policies and status of a Job, gangs and Kueue queues."""
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
+from dataclasses import replace
 from typing import Any
 
+from gxsim.kube.apiserver.admission_context import object_name, object_namespace
 from gxsim.kube.apiserver.kind_defaults import with_job_defaults
 from gxsim.kube.decode import structs as kubernetes
 from gxsim.kube.decode.messages import read_message
+from gxsim.model.k8s.cluster import Workload
 from gxsim.model.k8s.job import (
     COMPLETE,
+    DEFAULT_QUEUE,
     FAILED,
     FAILURE_TARGET,
+    GANG_MINIMUM_KEYS,
+    KUEUE_LABEL,
     SUCCESS_CRITERIA_MET,
     FailureRule,
     JobEnd,
     JobProgress,
     JobRules,
+    PodGroup,
     SuccessRule,
     parse_index_ranges,
 )
+from gxsim.util.nested_fields import field_at
+
+# Kueue's webhook puts Jobs without a queue into the LocalQueue default. Source: ApplyDefaultLocalQueue in
+# pkg/controller/jobframework/defaults.go, and the default of managedJobsNamespaceSelector in
+# apis/config/v1beta2/defaults.go, of kubernetes-sigs/kueue ff69552. It is on since 0.12.
+LOCAL_QUEUE, KUEUE_GROUP = "LocalQueue", "kueue.x-k8s.io"
+UNMANAGED_NAMESPACES = ("kube-system", "kueue-system")
 
 
 def parse_job_fields(job_spec: Mapping[str, Any], status: kubernetes.WorkloadStatus) -> dict[str, Any]:
@@ -82,3 +96,33 @@ def _failure_rule(rule: kubernetes.PodFailureRule) -> FailureRule:
 def _success_rule(rule: kubernetes.SuccessRule) -> SuccessRule:
     indexes = None if rule.succeeded_indexes is None else parse_index_ranges(rule.succeeded_indexes)
     return SuccessRule(indexes=indexes, count=rule.succeeded_count)
+
+
+def parse_pod_group(obj: Mapping[str, Any]) -> PodGroup | None:
+    """Convert *obj* if it is a PodGroup with a ``minMember``."""
+    if obj["kind"] != "PodGroup" or not isinstance(min_member := field_at(obj, "spec", "minMember"), int):
+        return None
+    return PodGroup(namespace=object_namespace(obj), name=str(field_at(obj, "metadata", "name")), min_member=min_member)
+
+
+def parse_gang_minimum(*labels_and_annotations: Mapping[str, str]) -> int | None:
+    """Return the first minimum that the labels and annotations of a workload or its pods give, or None."""
+    for entries in labels_and_annotations:
+        for key in GANG_MINIMUM_KEYS:
+            if key in entries and (value := str(entries[key])).isdecimal():
+                return int(value)
+    return None
+
+
+def is_default_queue(obj: Mapping[str, Any]) -> bool:
+    """Return True if *obj* is a LocalQueue that takes the Jobs of its namespace which name no queue."""
+    is_queue = obj["kind"] == LOCAL_QUEUE and str(obj.get("apiVersion")).startswith(f"{KUEUE_GROUP}/")
+    return is_queue and object_name(obj) == DEFAULT_QUEUE and object_namespace(obj) not in UNMANAGED_NAMESPACES
+
+
+def with_default_queue(workload: Workload, namespaces: Collection[str]) -> Workload:
+    """Label *workload* with the default queue if it is in one of *namespaces*, and its Jobs are yet to be created."""
+    creates_jobs = workload.kind == "CronJob" or (workload.kind == "Job" and not workload.uid)
+    if not creates_jobs or workload.namespace not in namespaces or workload.labels.get(KUEUE_LABEL):
+        return workload
+    return replace(workload, labels={**workload.labels, KUEUE_LABEL: DEFAULT_QUEUE})

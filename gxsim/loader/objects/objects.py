@@ -35,7 +35,6 @@ from gxsim.loader.files.declared_pods import find_creator_of_pods, find_possible
 from gxsim.loader.files.documents import Document
 from gxsim.loader.files.live_pods import DecodedPod
 from gxsim.loader.files.live_releases import has_apply_marks, is_live_release
-from gxsim.loader.objects.denials import parse_denial
 from gxsim.loader.objects.devices import (
     DEVICE_READERS,
     apply_taint_rules,
@@ -44,19 +43,23 @@ from gxsim.loader.objects.devices import (
     mark_device_nodes,
 )
 from gxsim.loader.objects.endpoints import api_server_addresses, parse_endpoints, with_endpoints
-from gxsim.loader.objects.gangs import parse_gang_minimum, parse_pod_group
 from gxsim.loader.objects.ingresses import ROUTING_KINDS
-from gxsim.loader.objects.jobs import parse_job_fields
+from gxsim.loader.objects.jobs import (
+    is_default_queue,
+    parse_gang_minimum,
+    parse_job_fields,
+    parse_pod_group,
+    with_default_queue,
+)
 from gxsim.loader.objects.network_policies import is_network_policy, parse_network_policy
-from gxsim.loader.objects.not_modelled import has_topology_mode, unmodelled_parts, unmodelled_policy
-from gxsim.loader.objects.queues import is_default_queue, with_default_queue
+from gxsim.loader.objects.not_modelled import has_topology_mode, unmodelled_fields, unmodelled_parts, unmodelled_policy
 from gxsim.loader.objects.status_reports import (
     REPORTING_KINDS,
     build_idle_replica_sets,
     is_switched_off,
+    parse_denial,
     read_status_report,
 )
-from gxsim.loader.objects.unmodelled_pod_fields import unmodelled_fields
 from gxsim.loader.objects.webhooks import (
     FailClosedConfiguration,
     is_webhook_configuration,

@@ -4,11 +4,12 @@ Source: k8s/pkg/apis/longhorn/v1beta2 and types/setting.go in longhorn/longhorn-
 """
 
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
-from gxsim.kube.apiserver.admission_context import object_name
+from gxsim.kube.apiserver.admission_context import object_name, object_namespace
 from gxsim.loader.files.documents import Document
+from gxsim.loader.objects.precedence import in_apply_order
 from gxsim.loader.operators.documents import resource_name
 from gxsim.model.k8s.replica_storage import (
     BLOCK_DISK,
@@ -20,6 +21,7 @@ from gxsim.model.k8s.replica_storage import (
     StorageDisk,
 )
 from gxsim.util.nested_fields import field_at, list_at, mapping_at, text_at
+lazy from gxsim.loader.files.yaml_values import parse_embedded_yaml
 
 DRIVER = "driver.longhorn.io"
 NODE, REPLICA, SETTING = "Node.longhorn.io", "Replica.longhorn.io", "Setting.longhorn.io"
@@ -54,6 +56,8 @@ READ_FIELDS = {  # A * stands for the name of any disk.
     SETTING: ["value"],
     VOLUME: [f"spec.{field}" for field in (REPLICA_COUNT, *VOLUME_SETTINGS)],
 }
+# Source: chart/templates/default-setting.yaml in longhorn/longhorn.
+DEFAULTS, DEFAULTS_KEY = "longhorn-default-setting", "default-setting.yaml"
 
 
 def read_longhorn_storage(documents: Iterable[Document]) -> ReplicaStorage:
@@ -163,3 +167,19 @@ def _locate_replicas(replicas: Iterable[Any], disks: tuple[StorageDisk, ...]) ->
         else:
             unlocated.add(volume)
     return {volume: positions for volume, positions in located.items() if volume not in unlocated}
+
+
+def build_default_settings(documents: Sequence[Document]) -> Iterator[Document]:
+    """Yield the Settings that Longhorn creates from the manifest of its ConfigMap, which ``defaultSettings`` fills."""
+    for config_map in find_manifests(documents, "ConfigMap", DEFAULTS)[-1:]:
+        settings = parse_embedded_yaml(text_at(config_map.value, "data", DEFAULTS_KEY))
+        for name, value in mapping_at(settings).items():
+            metadata = {"name": name, "namespace": object_namespace(config_map.value)}
+            setting = {"apiVersion": "longhorn.io/v1beta2", "kind": "Setting", "metadata": metadata, "value": value}
+            yield Document(setting, config_map.file, None, config_map.line)
+
+
+def find_manifests(documents: Sequence[Document], kind: str, name: str) -> Sequence[Document]:
+    """Return the manifests of the object with this *kind* and *name*. The last one is in effect."""
+    of_kind = (document for document in documents if document.kind == kind and not document.is_live)
+    return in_apply_order([document for document in of_kind if text_at(document.value, "metadata", "name") == name])

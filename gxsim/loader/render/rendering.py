@@ -5,7 +5,7 @@ import os
 import re
 import shlex
 import shutil
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from itertools import takewhile
@@ -17,12 +17,14 @@ lazy import yaml
 
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.files.default_namespace import in_namespace
-from gxsim.loader.files.field_effects import is_decisive
+from gxsim.loader.files.field_effects import find_dropped_value, is_decisive
 from gxsim.loader.files.files import KUSTOMIZATIONS, FolderOverride, InputText, nearest_file
+from gxsim.loader.files.syntax_problems import note_overridden_key
+from gxsim.loader.files.yaml_values import YamlError, yaml_documents
 from gxsim.loader.objects.unread_values import note_unread_value
+from gxsim.loader.render.chart_cache import cache_folder
 from gxsim.loader.render.checkout import find_checkout
-from gxsim.loader.render.duplicate_values import notes_on_duplicate_values
-from gxsim.loader.render.folders import find_roots, is_component, several_clusters_error
+from gxsim.loader.render.folders import find_roots, is_component, read_small_file, several_clusters_error
 from gxsim.loader.render.helm_capabilities import (
     UNKNOWN_CLUSTER,
     HelmCapabilities,
@@ -40,10 +42,13 @@ from gxsim.loader.render.kustomization import (
 )
 from gxsim.loader.render.placeholders import (
     ValuePath,
+    find_placeholders,
+    placeholder_for,
     placeholder_note,
     placeholder_values_json,
     prominent_assumption,
     read_templates,
+    repair_placeholders,
     required_values,
 )
 from gxsim.loader.render.subcharts import (
@@ -67,8 +72,7 @@ from gxsim.loader.render.tools import (
     to_json,
 )
 from gxsim.loader.render.unrendered import UnrenderedPart
-from gxsim.loader.render.valid_placeholders import find_placeholders, placeholder_for, repair_placeholders
-from gxsim.model.base.notes import ASSUMED, NO_EFFECT, Note
+from gxsim.model.base.notes import ASSUMED, FILE, NO_EFFECT, Note
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.release import LATEST_PATCH
 from gxsim.util.memory_files import find_memory_file
@@ -498,3 +502,15 @@ def _render_chart(chart: Rendering) -> Iterator[RenderedObject]:
         for value in parse_objects(text, chart.folder):
             value = repair_placeholders(value, find_placeholders(value, placeholders))
             yield RenderedObject(value=in_namespace(value, chart.namespace), source=sources[name])
+
+
+def notes_on_duplicate_values(files: Iterable[Path]) -> Iterator[Note]:
+    """Yield a gap for each of the *files* in which a duplicate key overrides replicas, resources or placement."""
+    for file in files:
+        if file.is_relative_to(cache_folder()):  # The user cannot edit a downloaded chart.
+            continue
+        with suppress(YamlError):  # Helm reports it.
+            for document in yaml_documents(read_small_file(file)):
+                if conflict := find_dropped_value(document.with_first_keys, document.value):
+                    ref = ObjectRef(FILE, "", file.name)
+                    yield note_overridden_key(str(file), document.repeated, conflict, ref, ref.with_kind)

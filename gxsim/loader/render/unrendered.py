@@ -9,13 +9,15 @@ from contextvars import ContextVar
 from dataclasses import dataclass, field
 from enum import Enum
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from gxsim.errors import ScenarioError
 from gxsim.model.base.notes import UNKNOWN, NoGap, Note, NoteCode
 from gxsim.util.sentences import Option, Sentence
-lazy from gxsim.loader.render.checkout import Checkout
 lazy from gxsim.util.credentials import mask_text
+
+if TYPE_CHECKING:
+    from gxsim.loader.render.checkout import Checkout
 
 ANYWHERE = "*"  # the pattern of a release whose path is unknown
 PULL_REQUEST_GENERATOR = "generator pullRequest"  # the detail of an ApplicationSet that deploys open pull requests
@@ -182,11 +184,8 @@ def may_hide(entries: Iterable[Unrendered], release: tuple[str, str, str], value
 @contextmanager
 def collect_fetchable() -> Iterator[list[Unrendered]]:
     """Yield a list that receives what is reported as unrendered in this context and only needs a download."""
-    token = _FETCHABLE.set([])
-    try:
+    with _FETCHABLE.set([]):
         yield _FETCHABLE.get()
-    finally:
-        _FETCHABLE.reset(token)
 
 
 def _record_fetchable(unrendered: Iterable[Unrendered]) -> None:

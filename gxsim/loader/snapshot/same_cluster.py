@@ -22,7 +22,6 @@ from typing import Any
 from gxsim.errors import ScenarioError
 from gxsim.kube.apiserver.admission_context import object_namespace
 from gxsim.kube.decode.pods import epoch_s
-from gxsim.loader.apply.unedited_exports import is_unedited
 from gxsim.loader.files.documents import Document, describe_document, value_at
 from gxsim.loader.files.partial_objects import is_partial
 from gxsim.loader.objects.objects import READ_ERRORS, newest_unix_s
@@ -35,6 +34,7 @@ from gxsim.loader.snapshot.cluster_files import (
     creation_timestamp,
     fits_any_cluster,
     internal_ip,
+    is_unedited,
     owner_uids,
     was_in_cluster,
 )

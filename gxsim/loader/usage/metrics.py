@@ -1,4 +1,4 @@
-"""Attribute PodMetrics, NodeMetrics and usage series to pods, workloads and hosts.
+"""Attribute PodMetrics, NodeMetrics and usage series to pods, workloads, hosts and disks.
 
 The objects follow k8s.io/metrics pkg/apis/metrics/v1beta1/types.go: CPU over a window, and the memory working set.
 Usage is kept per pod, because a primary and its standby can differ tenfold.
@@ -20,19 +20,23 @@ from gxsim.loader.files.documents import Document
 from gxsim.loader.files.problems import ProblemCollector
 from gxsim.loader.files.typed_values import InvalidFieldError, convert_typed
 from gxsim.loader.objects.pod_owners import Key
-from gxsim.loader.usage.disks import with_disks
 from gxsim.loader.usage.pod_workloads import WorkloadLookup, owning_workloads, workload_owners
 from gxsim.loader.usage.table import FIRST_SAMPLE_S, Precedence, Readings, UsageReading, build_table
 from gxsim.loader.usage.workload_usage import MAX_LISTED, add_series
 from gxsim.loader.usage_formats.series import (
+    BYTE_RESOURCES,
     CPU,
+    DISK_RESOURCES,
+    INODE_RESOURCES,
     MAX_USAGE,
     MEMORY,
     USAGE_SERIES,
     UsageFile,
+    UsageSeries,
     UsageSubject,
+    merge_series,
 )
-from gxsim.model.base.notes import ABOUT_USAGE, ASSUMED, NO_EFFECT, UNKNOWN, NoGap, Note
+from gxsim.model.base.notes import ABOUT_USAGE, ASSUMED, NO_EFFECT, UNKNOWN, Gap, GapReason, NoGap, Note
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.metrics import (
     GROUP,
@@ -41,8 +45,11 @@ from gxsim.model.k8s.metrics import (
     NODE_METRICS,
     POD_METRICS,
     WHOLE_POD,
+    DiskUsage,
     HostUsage,
+    InodeUsage,
     MeasuredUsage,
+    MetricSeries,
     UsageFlaw,
     build_usage,
 )
@@ -50,6 +57,7 @@ from gxsim.model.k8s.pod import Pod
 from gxsim.util.grouping import group_by
 from gxsim.util.units import counted, human_bytes, human_cpu, listed, parse_quantity
 lazy from gxsim.loader.traces.table import build_traces, notes_on_broken_traces
+lazy from gxsim.loader.usage_formats.prometheus import KUBELET_MOUNTPOINTS
 
 Amounts = NDArray[np.float64]  # (2,) CPU in millicores and memory in bytes
 
@@ -330,3 +338,91 @@ def _estimate_usage(pod: Pod, parents: Mapping[Key, Key | None], measured: Measu
         means = np.array([usage.pod.cpu_milli, usage.pod.memory_bytes], float)
         return np.where(np.isnan(means), amounts, means)
     return amounts
+
+
+# ---- file systems of PVCs and nodes ---------------------------------------------------------------------------------
+
+
+def with_disks(
+    measured: MeasuredUsage, cluster: Cluster, files: Iterable[UsageFile], notes: list[Note]
+) -> MeasuredUsage:
+    """Add the PVCs and node disks in *files* to *measured*. *notes* receives those that cannot be used."""
+    by_subject = defaultdict[UsageSubject, dict[int, list[UsageSeries]]](dict)
+    for file in files:
+        all_series = [series for series in file.series if series.resource in DISK_RESOURCES]
+        if file.lacks_disks or (all_series and file.is_partial):
+            notes.append(_gap_note("the server's response is incomplete"))
+        if all_series and len(file.clusters) > 1:
+            notes.append(_gap_note("the series mix several clusters"))
+            continue
+        for series in all_series:
+            by_subject[series.subject].setdefault(series.resource, []).append(series)
+    if not by_subject:
+        return measured
+    claims, nodes = _pvc_keys(cluster), _node_names(cluster)
+    volumes, mounts, unused = {}, defaultdict[str, dict[str, DiskUsage]](dict), set[str]()
+    for subject, parts in by_subject.items():
+        merged = {resource: merge_series(series) for resource, series in parts.items()}
+        disk = _combine({resource: series for resource, series in merged.items() if len(series.values)})
+        host = subject.node.partition(":")[0].lower()
+        node = nodes.get(host) or nodes.get(host.partition(".")[0])
+        if disk and subject.pvc and subject.key in claims:
+            volumes[subject.key] = disk
+        elif disk and node:
+            mounts[node][subject.mountpoint] = disk
+        else:
+            unused.add(subject.key)
+    node_disks = {
+        node: disks[path] for node, disks in mounts.items() for path in KUBELET_MOUNTPOINTS[::-1] if path in disks
+    }
+    if unused:
+        reason = "no used bytes match a PVC or node in the input"
+        notes.append(Note(category=NO_EFFECT, subject=f"disk usage of {listed(sorted(unused), 3)}", reason=reason))
+        if claims and not volumes and any(subject.pvc for subject in by_subject):
+            notes.append(_gap_note(reason))
+    return replace(measured, volumes=volumes, node_disks=node_disks)
+
+
+def _gap_note(cause: str) -> Note:
+    return Note(category=UNKNOWN, subject="disk usage", reason=cause, gap=Gap((), GapReason.UNREAD_DISKS, cause))
+
+
+def _pvc_keys(cluster: Cluster) -> set[str]:
+    """Return the PVCs in the input, and those that its pods use or its StatefulSets create."""
+    keys = {claim.key for claim in cluster.claims}
+    keys.update(key for pod in cluster.pods for key in pod.template.claim_keys)
+    for workload in cluster.workloads:
+        for claim in workload.claim_templates:
+            keys.update(f"{workload.namespace}/{claim.name}-{workload.name}-{n}" for n in range(workload.replicas))
+    return keys
+
+
+def _node_names(cluster: Cluster) -> dict[str, str]:
+    """Map the names under which an exporter may know a node to the node's own."""
+    names = defaultdict[str, set[str]](set)
+    for node in cluster.nodes:
+        for alias in (node.name.partition(".")[0], node.labels.get("kubernetes.io/hostname", ""), *node.addresses):
+            names[alias].add(node.name)
+    aliases = {alias: min(nodes) for alias, nodes in names.items() if len(nodes) == 1 and alias.strip("0123456789")}
+    return aliases | {node.name: node.name for node in cluster.nodes}
+
+
+def _combine(metrics: Mapping[int, MetricSeries]) -> DiskUsage | None:
+    """Join the *metrics* of one file system. One that allocates inodes on demand, such as Btrfs, reports 0 of them."""
+    used, capacity_bytes = _derive_level(*map(metrics.get, BYTE_RESOURCES))
+    if used is None:
+        return None
+    used_inodes, total_inodes = _derive_level(*map(metrics.get, INODE_RESOURCES))
+    inodes = InodeUsage(used_inodes, total_inodes) if used_inodes and total_inodes else None
+    return DiskUsage(used=used, capacity_bytes=capacity_bytes, inodes=inodes)
+
+
+def _derive_level(
+    used: MetricSeries | None, available: MetricSeries | None, capacity: MetricSeries | None
+) -> tuple[MetricSeries | None, float | None]:
+    """Return what is used, which a resize does not change, and today's capacity without what is reserved for root."""
+    if used is None and available and capacity:
+        used = MetricSeries(available.times_s, np.interp(available.times_s, *capacity) - available.values)
+    if used and available:
+        return used, float(np.interp(available.times_s[-1], *used) + available.values[-1])
+    return used, float(capacity.values[-1]) if capacity else None

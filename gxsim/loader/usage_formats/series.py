@@ -4,13 +4,15 @@ from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import reduce
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.model.k8s.metrics import MetricSeries, ObservedCall
-lazy from gxsim.loader.traces.batch import SpanBatch
+
+if TYPE_CHECKING:
+    from gxsim.loader.traces.batch import SpanBatch
 
 USAGE_SERIES = "UsageSeries"  # the kind of the document that holds a UsageFile
 CPU, MEMORY, DISK_USED, DISK_AVAILABLE, DISK_CAPACITY, INODES_USED, INODES_FREE, INODES_TOTAL = range(8)

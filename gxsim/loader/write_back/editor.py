@@ -31,8 +31,13 @@ from gxsim.loader.write_back.changes import (
     apply_changes,
     find_changes,
 )
-from gxsim.loader.write_back.chart_templates import TOLERATIONS_VALUE, find_template, with_tolerations_value
-from gxsim.loader.write_back.chart_values import ValueSearch, settable_field
+from gxsim.loader.write_back.chart_values import (
+    TOLERATIONS_VALUE,
+    ValueSearch,
+    find_template,
+    settable_field,
+    with_tolerations_value,
+)
 from gxsim.loader.write_back.environments import OtherEnvironments, real_path
 from gxsim.loader.write_back.kustomize_patches import (
     append_item,

@@ -9,7 +9,7 @@ import gxsim
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.loader.files.field_effects import find_conflict
 from gxsim.loader.render.chart_cache import cache_folder
-from gxsim.loader.render.duplicate_values import notes_on_duplicate_values
+from gxsim.loader.render.rendering import notes_on_duplicate_values
 from gxsim.model.base.notes import Action, GapReason, NoteCode
 from tests.support import builders as b
 from tests.support.gitops import application, chart, deployment, flux_kustomization, load, repository

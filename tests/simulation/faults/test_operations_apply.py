@@ -11,7 +11,7 @@ from gxsim.analysis.inputs.rbac.privilege_diff import NO_PATHS
 from gxsim.analysis.questions.scenario.result import Result
 from gxsim.errors import ScenarioError
 from gxsim.kube.apiserver.admission_context import SYSTEM_PRIORITIES
-from gxsim.loader.scenario_apply_checks import IGNORED_RBAC_REASON
+from gxsim.loader.scenario_apply import IGNORED_RBAC_REASON
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.simulation.reasons import Cause
 from gxsim.simulation.results.rollouts import STUCK_MESSAGES

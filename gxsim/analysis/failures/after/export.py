@@ -45,7 +45,7 @@ from gxsim.kube.state.workloads import Jobs, JobStatus
 from gxsim.loader.case import Case
 from gxsim.loader.files.documents import Document, find_headers
 from gxsim.loader.node_pools.membership import name_pools
-from gxsim.loader.nodes.node_manifest import build_node_manifest
+from gxsim.loader.nodes.node_shape import build_node_manifest
 from gxsim.loader.operators.documents import is_operator_profile
 from gxsim.loader.usage.metrics import is_metrics
 from gxsim.model.k8s.cluster import SCALABLE_KINDS, Claim, CSINode, Volume

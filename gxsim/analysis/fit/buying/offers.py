@@ -23,8 +23,7 @@ from gxsim.loader.node_pools.membership import (
     name_pools,
     round_shape,
 )
-from gxsim.loader.node_pools.node_copies import resolve_shape
-from gxsim.loader.node_pools.node_sets import find_copied_node, find_nodes, find_one_node, split_node_set
+from gxsim.loader.node_pools.node_sets import find_copied_node, find_nodes, find_one_node, resolve_shape, split_node_set
 from gxsim.loader.nodes.cloned_nodes import new_node_like
 from gxsim.loader.nodes.csi_nodes import labels_of_zone
 from gxsim.loader.nodes.machine_types import machine_type_of

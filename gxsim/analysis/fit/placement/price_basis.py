@@ -5,8 +5,8 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from gxsim.analysis.fit.placement.cost import is_spot_at_list_price
+from gxsim.loader.node_pools.node_sets import SPOT_WORD, WORD_SEPARATOR
 from gxsim.loader.nodes.machine_types import machine_type_of
-from gxsim.loader.nodes.node_words import SPOT_WORD, WORD_SEPARATOR
 from gxsim.loader.nodes.prices import PRICE, checked_price, list_price_regions
 from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.node_pool import is_spot

@@ -9,8 +9,7 @@ from typing import NamedTuple
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.fit.placement.pool_requests import PoolMeter, PoolRequests, find_worst, measure_cluster
 from gxsim.kube.state import CPU, MEMORY, ClusterState
-from gxsim.loader.node_pools.membership import Pool
-from gxsim.loader.node_pools.zonal_groups import can_be_part_of
+from gxsim.loader.node_pools.membership import Pool, can_be_part_of
 from gxsim.model.spec.expectation import Expectation
 from gxsim.model.spec.suite import CPU_PERCENT, MEMORY_PERCENT, Disruption
 

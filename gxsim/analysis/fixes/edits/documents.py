@@ -12,8 +12,7 @@ from gxsim.loader.apply.server_version import ServerVersion
 from gxsim.loader.custom_resources.generated import with_generated_objects
 from gxsim.loader.files.documents import Document
 from gxsim.loader.files.problems import ProblemCollector
-from gxsim.loader.nodes.node_manifest import build_node_manifest
-from gxsim.loader.nodes.node_shape import SOURCE
+from gxsim.loader.nodes.node_shape import SOURCE, build_node_manifest
 from gxsim.loader.scenario.strategic_patch import apply_patch
 from gxsim.model.base.notes import Note
 from gxsim.model.k8s.node import Node

@@ -33,12 +33,13 @@ from gxsim.loader.files.documents import Document
 from gxsim.loader.files.fields import as_list, suggest_name
 from gxsim.loader.files.in_memory import OneOrMoreDocuments, expand_home
 from gxsim.loader.files.reader import is_suggested_patch
-from gxsim.loader.node_pools.node_copies import list_existing_nodes, resolve_shape
 from gxsim.loader.node_pools.node_sets import (
     NodeSet,
     NodeSetKind,
     find_nodes,
+    list_existing_nodes,
     names_several_nodes,
+    resolve_shape,
     split_node_set,
 )
 from gxsim.loader.nodes.cloned_nodes import (

@@ -61,7 +61,7 @@ from gxsim.loader.control_plane.nodes import is_control_plane_label
 from gxsim.loader.files.documents import Document
 from gxsim.loader.files.fields import suggest_name
 from gxsim.loader.nodes.cloned_nodes import clone_node_documents, documents_by_name
-from gxsim.loader.nodes.node_manifest import build_node_manifest
+from gxsim.loader.nodes.node_shape import build_node_manifest
 from gxsim.loader.objects.pod_owners import workload_key
 from gxsim.loader.scenario.field_paths import with_value_at
 from gxsim.loader.scenario.targets import ObjectTarget, find_node, find_pods

@@ -29,9 +29,9 @@ from gxsim.loader.nodes.cloned_nodes import documents_by_name
 from gxsim.loader.nodes.node_shape import SOURCE
 from gxsim.loader.nodes.typed_nodes import notes_on_types, notes_on_zones
 from gxsim.loader.objects.hpa import KIND
+from gxsim.loader.objects.not_modelled import notes_on_fractional_bytes, notes_on_missing_runtime_classes
 from gxsim.loader.objects.precedence import in_apply_order
 from gxsim.loader.objects.priorities import notes_on_unknown_priorities
-from gxsim.loader.objects.unmodelled_pod_fields import notes_on_fractional_bytes, notes_on_missing_runtime_classes
 from gxsim.loader.operators.detection import with_current_settings
 from gxsim.loader.operators.instance_managers import with_instance_managers
 from gxsim.loader.usage.metrics import is_metrics

@@ -16,8 +16,8 @@ from gxsim.loader.custom_resources.keda import with_raised_hpa_bounds
 from gxsim.loader.custom_resources.scaled_workloads import is_custom_resource, list_remedies, scale_workloads
 from gxsim.loader.files.documents import Document
 from gxsim.loader.files.reader import is_suggested_patch
+from gxsim.loader.operators.detection import records_health
 from gxsim.loader.operators.documents import read_profiles, resource_name, value_at
-from gxsim.loader.operators.volume_copies import records_health
 from gxsim.loader.scenario.field_paths import parse_field_path, with_field
 from gxsim.model.base.notes import NOT_MODELLED, Note
 from gxsim.model.base.object_ref import ObjectRef

@@ -30,7 +30,7 @@ from gxsim.loader.custom_resources.operator_workloads import find_generating_res
 from gxsim.loader.files.documents import value_at
 from gxsim.loader.files.monitoring_files import is_generated
 from gxsim.loader.objects.node_autoscalers import FARGATE_SCHEDULER
-from gxsim.loader.objects.unmodelled_pod_fields import FIELDS
+from gxsim.loader.objects.not_modelled import FIELDS
 from gxsim.model.base.notes import ABOUT_SERVICES, ASSUMED, NOT_MODELLED, UNKNOWN, Gap, GapReason, Note, NoteCode
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.catalogue.lookup import find_software

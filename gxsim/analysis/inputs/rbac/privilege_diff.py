@@ -7,7 +7,7 @@ from itertools import groupby, product
 
 from gxsim.analysis.inputs.rbac.authorizer import Grant, Permissions, load_permissions
 from gxsim.analysis.inputs.rbac.privileges import EVERYTHING, WILDCARD, GrantIndex, HeldPrivilege, describe_privilege
-from gxsim.loader.scenario_apply_checks import IGNORED_RBAC_REASON
+from gxsim.loader.scenario_apply import IGNORED_RBAC_REASON
 from gxsim.model.base.notes import Note
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.rbac import AccessRequest, RbacObject

@@ -20,8 +20,7 @@ from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.controllers.admission.admission import Admission, AdmissionError
 from gxsim.kube.scheduler import DEFAULT_PROFILE, place
 from gxsim.kube.state import CPU, MEMORY, PODS, STORAGE, ClusterState
-from gxsim.loader.node_pools.node_copies import resolve_shape
-from gxsim.loader.node_pools.node_sets import find_copied_node
+from gxsim.loader.node_pools.node_sets import find_copied_node, resolve_shape
 from gxsim.loader.nodes.cloned_nodes import new_node_like
 from gxsim.loader.nodes.machine_types import machine_type_of
 from gxsim.loader.nodes.node_shape import MIN_CPU_MILLI, MIN_MEMORY_BYTES, SOURCE, build_nodes

@@ -13,7 +13,7 @@ from typing import Any
 from gxsim.kube.apiserver.merge import LAST_APPLIED
 from gxsim.loader.files.live_objects import is_live_object
 from gxsim.loader.files.live_releases import KUSTOMIZATION, application_sources
-from gxsim.loader.objects import queues
+from gxsim.loader.objects import jobs
 from gxsim.loader.objects.announcements import ANNOUNCEMENT_FIELDS
 from gxsim.loader.objects.ingresses import (
     GATEWAY,
@@ -114,7 +114,7 @@ class SavedResources:
         ).items():
             paths.setdefault(resource, []).extend(fields)
         names = {longhorn_disks.SETTING: frozenset(longhorn_disks.DEFAULT_SETTINGS)}
-        local_queue = f"{queues.LOCAL_QUEUE}.{queues.GROUP}"
+        local_queue = f"{jobs.LOCAL_QUEUE}.{jobs.KUEUE_GROUP}"
         paths[local_queue], names[local_queue] = [], frozenset([DEFAULT_QUEUE])
         for override in _resource_overrides(profiles):
             names[override.resource] = names.get(override.resource, frozenset()) | {override.name}

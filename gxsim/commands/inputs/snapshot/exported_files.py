@@ -18,9 +18,8 @@ from gxsim.commands.inputs.snapshot.saved_dependencies import annotate_dependenc
 from gxsim.errors import ScenarioError
 from gxsim.kube.apiserver.kinds import unqualified_kind
 from gxsim.loader.custom_resources import cloudnative_pg, keda
-from gxsim.loader.custom_resources.embedded_specs import find_embedded_specs
 from gxsim.loader.custom_resources.generated import with_generated_objects
-from gxsim.loader.custom_resources.operator_workloads import TEMPLATES, has_lost_spec
+from gxsim.loader.custom_resources.operator_workloads import TEMPLATES, find_embedded_specs, has_lost_spec
 from gxsim.loader.custom_resources.read_fields import ReadFields, index_read_fields
 from gxsim.loader.files.documents import Document, find_headers
 from gxsim.loader.files.list_metadata import find_empty_kinds

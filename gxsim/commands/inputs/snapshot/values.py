@@ -45,8 +45,8 @@ from gxsim.loader.node_pools.autoscalers import SAVED_SETTINGS
 from gxsim.loader.objects.announcements import IGNORE_EXCLUSION
 from gxsim.loader.objects.ingress_annotations import CLASS_ANNOTATION, CONDITIONS, WITH_VALUE, retained_annotations
 from gxsim.loader.objects.ingresses import F5_CONTROLLER, TraefikRule
+from gxsim.loader.objects.not_modelled import SAFE_SYSCTLS
 from gxsim.loader.objects.objects import REVISION
-from gxsim.loader.objects.unmodelled_pod_fields import SAFE_SYSCTLS
 from gxsim.loader.objects.webhooks import RULE_WORDS
 from gxsim.loader.operators.storage_systems import known_storage_systems
 from gxsim.model.catalogue.datastores import DATASTORES

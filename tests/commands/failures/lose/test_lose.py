@@ -22,7 +22,7 @@ from gxsim.commands.capacity.headroom.headroom import headroom
 from gxsim.commands.changes.whatif.whatif import whatif
 from gxsim.commands.failures.survive.survive import survive
 from gxsim.errors import ScenarioError
-from gxsim.loader.objects.denials import parse_denial
+from gxsim.loader.objects.status_reports import parse_denial
 from gxsim.model.base.notes import NOT_MODELLED
 from gxsim.simulation.reasons import ReasonCode
 from tests.support.cases.shop import NODES, SHOP, created, deployment, node, none_s

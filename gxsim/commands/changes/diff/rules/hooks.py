@@ -25,14 +25,15 @@ from gxsim.kube.apiserver.pod_references import list_required_objects, missing_c
 from gxsim.loader.apply.immutable_fields import PVC_KIND
 from gxsim.loader.custom_resources.managed_secrets import find_secret_creator
 from gxsim.loader.files.documents import Document
-from gxsim.loader.objects.apply_order import (
+from gxsim.loader.objects.hooks import (
+    ARGO_HOOK,
+    HELM_HOOK,
     HOOK_WEIGHT,
     SYNC_WAVE,
     ApplyStep,
     find_apply_step,
     find_deploy_tool,
 )
-from gxsim.loader.objects.hooks import ARGO_HOOK, HELM_HOOK
 from gxsim.model.base.origin import DeployTool
 from gxsim.model.k8s.cluster import Workload
 from gxsim.model.k8s.job import DEFAULT_QUEUE, KUEUE_LABEL

@@ -8,9 +8,9 @@ from gxsim.analysis.failures.targets.severe_harm import SevereHarm
 from gxsim.commands.changes.review.base.change import ReviewedChange
 from gxsim.commands.changes.review.findings import ERROR, NO_ENDPOINT, WARNING, Finding, Key, qualified_name
 from gxsim.loader.apply.pruning import find_deletion
-from gxsim.loader.custom_resources.cloudnative_pg import is_postgres_cluster
-from gxsim.loader.custom_resources.postgres_changes import (
+from gxsim.loader.custom_resources.cloudnative_pg import (
     find_rejected_fields,
+    is_postgres_cluster,
     major_version,
     starts_with_data,
     version_field,

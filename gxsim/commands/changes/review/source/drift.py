@@ -17,7 +17,7 @@ from gxsim.loader.custom_resources.generated import is_stand_in
 from gxsim.loader.files.documents import Document
 from gxsim.loader.objects.objects import READ_ERRORS, WORKLOADS
 from gxsim.loader.objects.precedence import snapshot_files
-from gxsim.loader.scenario_apply_checks import is_no_op
+from gxsim.loader.scenario_apply import is_no_op
 from gxsim.model.base.notes import ASSUMED, LEFT_OUT, Note, NoteCode
 from gxsim.model.k8s.cluster import POD_REPLACING_KINDS
 

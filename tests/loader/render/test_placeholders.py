@@ -3,7 +3,7 @@
 import pytest
 
 import gxsim
-from gxsim.loader.render.valid_placeholders import placeholder_for
+from gxsim.loader.render.placeholders import placeholder_for
 from gxsim.model.base.notes import LEFT_OUT
 from tests.support import builders as b
 from tests.support.gitops import (

@@ -11,8 +11,7 @@ import gxsim
 from gxsim.analysis.fit.placement.reserves import measure_reserves
 from gxsim.cli import app as cli
 from gxsim.kube.state import ClusterState
-from gxsim.loader.node_pools.membership import find_pools
-from gxsim.loader.node_pools.zonal_groups import strip_zone
+from gxsim.loader.node_pools.membership import find_pools, strip_zone
 from gxsim.model.spec.suite import read_expectation
 from tests.support.builders import deployment, document, node, snapshot, write_list
 from tests.support.node_pools import (
