@@ -140,6 +140,12 @@ def test_a_trial_takes_a_question_and_leaves_a_rollout(rollouts, questions, labe
     assert fix.label is label
 
 
+@pytest.mark.parametrize(("questions", "labels"), [(0, [TO_DO, TO_DO]), (1, [FIX, FIX])])
+def test_a_group_beyond_the_budget_is_not_tried_apart(questions, labels):
+    fixes = try_fix(question(), [finding("web", WEB), finding("cart", CART)], TrialBudget(questions=questions))
+    assert [fix.label for fix in fixes] == labels
+
+
 @pytest.mark.parametrize(("run_work", "questions"), [(0, 12), (10**12, 1)])
 def test_a_costly_question_is_still_asked_once(run_work, questions):
     assert search.choose_budget(run_work).questions == questions

@@ -1,12 +1,15 @@
 """The advice of ``headroom``, before any of it is tried."""
 
+from types import SimpleNamespace
+
 import pytest
 
 from gxsim.analysis.capacity.capacity_fixes import Concern
 from gxsim.analysis.failures.targets.judge import Status
 from gxsim.analysis.fit.placement.memory_pressure import FullNode
+from gxsim.analysis.fixes.edits.demand_growth import AddedDemand
 from gxsim.analysis.fixes.remediation.propose import propose_control_plane
-from gxsim.commands.capacity.headroom.fixes import HeadroomQuestion, find_fixes, list_findings
+from gxsim.commands.capacity.headroom.fixes import HeadroomQuestion, _ask_again, find_fixes, list_findings
 from gxsim.commands.capacity.headroom.load_findings import refer_to_size
 from gxsim.commands.capacity.headroom.result import FirstLimit, HeadroomConcern
 from gxsim.commands.capacity.headroom.shapes import SHAPES, SMALLEST, ExtraNodeRow
@@ -24,6 +27,8 @@ from tests.support.cases.headroom import (
     pending_pods,
     placed,
 )
+
+GROWTH = AddedDemand(replicas=1, stand_ins=0, caps=(), quotas={}, quota_usage={})
 
 
 def question(*, buys=False):
@@ -120,3 +125,14 @@ def test_no_node_is_proposed_if_rules_exclude_all_nodes():
 def test_the_load_to_size_for(limits, situation, options):
     [command] = refer_to_size(limits, FirstLimit(situation, limits.limits[situation])).commands
     assert list(command.words[2:]) == options
+
+
+@pytest.mark.parametrize(
+    ("added", "tables"),
+    [(None, {"pending_pods"}), (GROWTH, {"headroom", "pending_pods"})],
+)
+def test_a_trial_in_a_large_cluster_asks_the_whole_question_after_growth(monkeypatch, added, tables):
+    monkeypatch.setattr("gxsim.commands.capacity.headroom.fixes.MAX_QUICK_PODS", 0)
+    asked = HeadroomQuestion(placed().case, placed(), lambda _: build_result(), lambda _: placed(), buys=False)
+    changed = SimpleNamespace(case=placed().case, findings=())
+    assert set(_ask_again(build_result(added=added), asked, changed).tables) == tables

@@ -4,6 +4,7 @@ import pytest
 
 import gxsim
 from tests.support import builders
+from tests.support.cases import loads
 
 NODES = [builders.node(name, zone="east") for name in "ab"]
 PLACEHOLDERS = [
@@ -62,3 +63,9 @@ def test_pods_that_cannot_preempt(tmp_path, pod_spec):
     polite = builders.priority_class("polite", 100, preemptionPolicy="Never")
     web = builders.deployment("shop/web", 0, cpu="1", pod_spec=pod_spec)
     assert "preemption" not in count_fits(tmp_path, [*PLACEHOLDERS, polite, web], workload="web")
+
+
+@pytest.mark.parametrize(("options", "pods"), [({}, 5), ({"workload": "shop/web"}, 3)])
+def test_hpas_settle_first_only_for_the_default_pod(options, pods):
+    objects = loads.cluster(*loads.service(pod_spec={}), builders.hpa("shop/web", 3, 5), loads.describe("cpuTime", 2.4))
+    assert gxsim.headroom(objects, **options).state.pod_active.sum() == pods

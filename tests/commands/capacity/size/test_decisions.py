@@ -7,13 +7,15 @@ from types import SimpleNamespace
 import pytest
 
 import gxsim
+from gxsim.analysis.capacity.load_relief import Lever, LoadReliever
 from gxsim.analysis.capacity.sizing.limit import LOSS, RESERVE, RESOURCE, STAYING, SizeLimit
 from gxsim.analysis.capacity.sizing.result import REMOVED
 from gxsim.analysis.capacity.sizing.verification import SavingViolation, Situation
 from gxsim.analysis.failures.outage.effects import Effect
 from gxsim.analysis.failures.outage.impact import Impact
+from gxsim.analysis.failures.targets.suite import resolve_suite
 from gxsim.analysis.fit.placement.place import place_case
-from gxsim.commands.capacity.size.load_sizing import _find_exceeded_quotas, qualify_for_load
+from gxsim.commands.capacity.size.load_sizing import _find_exceeded_quotas, qualify_for_load, size_for_load
 from gxsim.commands.capacity.size.resilience_table import (
     RESILIENCE,
     ResilienceRow,
@@ -35,6 +37,7 @@ from gxsim.commands.capacity.size.size import (
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.util.units import Quantity
 from tests.support import builders as b
+from tests.support.cases import loads
 from tests.support.cases.sizings import (
     CLUSTER,
     adding,
@@ -259,6 +262,25 @@ def test_a_quota_is_raised_only_if_the_pods_exceed_it(max_pods, is_exceeded):
     state = place_case(gxsim.load([*CLUSTER, lifted])).state
     raised = _find_exceeded_quotas(state, {"shop/pods": {"pods": Quantity(Fraction(max_pods))}})
     assert list(raised) == (["shop/pods"] if is_exceeded else [])
+
+
+def test_no_quota_is_raised_for_a_load_that_raises_no_workload(monkeypatch):
+    web = b.running(b.deployment("shop/web", cpu="500m"), ["a", "b", "c"])
+    exceeded = b.live(b.resource("ResourceQuota", "shop/pods", spec={"hard": {"pods": "2"}}))
+    case = gxsim.load(loads.cluster(*web, exceeded, loads.describe("usage", 1)))
+    first, decision = gxsim.size(case, survive="nodes=0"), SimpleNamespace(lever=Lever.DECIDE)
+    monkeypatch.setattr(LoadReliever, "find_reliefs", lambda *_, **__: [decision])
+    sized = size_for_load(SimpleNamespace(case=case), lambda _: first, first.survive, resolve_suite(case, None, None))
+    assert (sized.load_changes.reliefs, sized.load_changes.quotas) == ([decision], {})
+
+
+@pytest.mark.parametrize(("web_cpu", "lacks_n_minus_1", "outages"), [("1", False, ["shop/worker"]), ("3", True, [])])
+def test_pinned_outages_are_listed_only_if_the_nodes_survive_a_failure(web_cpu, lacks_n_minus_1, outages):
+    web = b.deployment("shop/web", 1, cpu=web_cpu)
+    worker = b.deployment("shop/worker", 1, cpu="100m", pod_spec={"nodeSelector": {b.HOSTNAME: "small"}})
+    result = gxsim.size([b.node("large", cpu="4"), b.node("small", cpu="2"), web, worker])
+    listed = [row.workload for row in result.pinned_outages.records()] if result.pinned_outages else []
+    assert (result.lacks_n_minus_1, listed) == (lacks_n_minus_1, outages)
 
 
 def test_a_result_without_a_plan_is_not_qualified_for_its_load():

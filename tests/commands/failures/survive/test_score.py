@@ -1,6 +1,7 @@
 """The score of ``gxsim survive``: against hand calculations, full runs and ``lose``, as a badge and in CI."""
 
 import json
+import math
 import shlex
 from pathlib import Path
 from typing import Any
@@ -11,11 +12,14 @@ from typer.testing import CliRunner, Result
 
 import gxsim
 from gxsim.analysis.base.runs.runner import SimulationStart
+from gxsim.analysis.base.runs.work_budget import WorkBudget
 from gxsim.analysis.failures.outage.service_impact import FailureRuns, simulate_impact
 from gxsim.analysis.fixes.edits.revisions import apply_changes
 from gxsim.analysis.inputs.case import resolve_case
 from gxsim.cli import app
 from gxsim.commands.failures.survive.score import Score, compute_score, format_score
+from gxsim.commands.failures.survive.score_fixes import ScoreTables
+from tests.support import builders as b
 from tests.support.builders import Object
 from tests.support.cases.remediation import pinned_app, written
 from tests.support.messages import Like
@@ -267,3 +271,18 @@ def test_a_replica_can_be_tried_beside_a_deployment_that_names_its_node(tmp_path
     pinned["spec"]["template"]["spec"]["nodeName"] = "b"
     path = written(tmp_path, [pinned, *pinned_app("web")], nodes="ab")
     assert gxsim.survive(path, changes="replica=default/web").score.outages == 1
+
+
+@pytest.mark.parametrize(("limit", "is_asked"), [(10, False), (math.inf, True)])
+def test_reading_the_score_asks_for_it(monkeypatch: pytest.MonkeyPatch, limit: float, is_asked: bool) -> None:
+    monkeypatch.setattr("gxsim.commands.failures.survive.score_fixes.compute_score", lambda *_, **__: Score())
+    scoring = ScoreTables(None, "", WorkBudget(limit), known={}, planning=None, advise=None)
+    assert scoring.is_asked == is_asked
+    assert scoring.score.percent is None
+    assert scoring.is_asked
+
+
+@pytest.mark.parametrize(("score", "has_table"), [(None, True), (False, False)])
+def test_the_score_can_be_turned_off(score: bool | None, has_table: bool) -> None:
+    objects = [b.node("a"), b.node("b"), b.deployment("shop/web", 2, cpu="1")]
+    assert ("score" in gxsim.survive(objects, score=score, advise=False).tables) == has_table

@@ -35,6 +35,11 @@ def test_the_maxima_of_hpas_are_shown_only_if_they_add_something(objects, cells,
     assert ([cell.text for cell in report.table.rows[0]], "HPA" in report.headline) == (cells, names_hpas)
 
 
+def test_a_daemon_set_does_not_count_among_the_workloads():
+    summary = summarise_demand(gxsim.load([WEB, b.daemon_set("shop/agent", cpu="2")]))
+    assert (len(summary.demands), [demand.is_per_node for demand in summary.workloads]) == (2, [False])
+
+
 @pytest.mark.parametrize(
     ("objects", "ending"),
     [

@@ -1,6 +1,7 @@
 """The decisions in the report of ``survive`` that need no whole result."""
 
 from dataclasses import replace
+from math import inf
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -16,7 +17,9 @@ from gxsim.commands.failures.survive.drift import SourceDrift
 from gxsim.commands.failures.survive.report.cluster_map import Level, _node_labels, map_zones
 from gxsim.commands.failures.survive.report.downtime_plot import _name_application
 from gxsim.commands.failures.survive.report.drift import drift_caveats
+from gxsim.commands.failures.survive.report.root_causes import root_causes_grid
 from gxsim.commands.failures.survive.report.score import BLUE, GREY, RED, badge_svg, score_grids, score_notes
+from gxsim.commands.failures.survive.report.screen import _choose_next_step
 from gxsim.commands.failures.survive.report.table import _recovery_grid, area_noun, coverage_caveats
 from gxsim.commands.failures.survive.report.written_plan import exception_instructions
 from gxsim.commands.failures.survive.result import REGION, ZONE_LABELS
@@ -204,3 +207,21 @@ def test_the_conditions_of_the_verdict_with_exceptions(exceptions, by_hand, node
     )
     endings = [sentence.partition("is then ")[2] for sentence in exception_instructions(written, Path("plan"))]
     assert endings == [ending] * exceptions
+
+
+@pytest.mark.parametrize(("own_outages", "shown"), [([], []), ([CART], ["cart"])])
+def test_an_accepted_outcome_is_shown_in_place_of_a_cause_within_the_target(own_outages, shown):
+    outcomes = {"a": own_outages, "b": [DB, down("cart", inf, needs="db")]}
+    result = survival(outcomes, limit="10m", accept=["shop/db", "shop/cart"])
+    grid = root_causes_grid(result.assessment, is_ok=True)
+    assert [cells[0].text for cells in grid.rows[: len(grid.rows) - grid.minor_rows]] == shown
+
+
+@pytest.mark.parametrize(
+    ("given", "suggests_plan"), [([], True), (outcome(down("cart", None), method=SCREENED), False)]
+)
+def test_luck_leads_to_a_plan_only_if_all_targets_are_met(given, suggests_plan):
+    result = replace(survival({"a": given}, limit="2m"), planning=SimpleNamespace())
+    step = _choose_next_step(result, [], [])
+    assert result.assessment.lucky
+    assert bool(step and "--out" in step.command.words) == suggests_plan
