@@ -3,9 +3,7 @@
 from base64 import b64encode
 from functools import partial
 from html import escape
-
-lazy from matplotlib.axes import Axes
-lazy from matplotlib.figure import Figure
+from typing import TYPE_CHECKING
 
 from gxsim.analysis.base.result import CommandResult as Result
 from gxsim.analysis.base.result import Size
@@ -24,6 +22,10 @@ lazy from gxsim.commands.failures.lose.result import LossAnswer
 lazy from gxsim.commands.report.result_charts import draw_change, draw_result
 lazy from gxsim.commands.traffic.graph.graph import GraphAnswer
 lazy from gxsim.commands.traffic.graph.report import plot as graph_plot
+
+if TYPE_CHECKING:
+    from matplotlib.axes import Axes
+    from matplotlib.figure import Figure
 
 
 def draw_figure(

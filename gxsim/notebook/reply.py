@@ -9,8 +9,6 @@ from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any, cast
 
 lazy import pandas
-lazy from matplotlib.axes import Axes
-lazy from matplotlib.figure import Figure
 
 from gxsim.analysis.base.result import CommandResult as Result
 from gxsim.analysis.base.result import Size
@@ -30,6 +28,10 @@ lazy from gxsim.commands.capacity.forecast.plan.steps import CapacityPlan
 lazy from gxsim.notebook.pictures import draw_figure
 lazy from gxsim.report.common.answer import Answer
 lazy from gxsim.report.html import answer_html, draft_html, paragraph
+
+if TYPE_CHECKING:
+    from matplotlib.axes import Axes
+    from matplotlib.figure import Figure
 
 # Attributes of results that decide the exit code of their command.
 VERDICT_ATTRIBUTES = ("verdict", "passed", "fails", "is_outage", "is_safe", "allowed")

@@ -110,7 +110,7 @@ def test_the_nodes_are_enough_even_if_they_join_after_the_manifests_are_applied(
 def test_headroom_needs_a_node_for_a_pod_that_is_pending_today(write):
     full = [b.deployment("shop/web", 5, cpu="1"), b.deployment("shop/wide", 1, cpu="3500m")]
     result = gxsim.headroom(write(*NODES, b.node("c", zone="c"), *full))
-    assert (result.waiting_pods, result.needs_nodes, result.verdict) == (1, True, Verdict.AT_RISK)
+    assert (result.has_waiting_pods, result.needs_nodes, result.verdict) == (True, True, Verdict.AT_RISK)
 
 
 def test_headroom_needs_a_second_node_in_the_zone_of_a_volume(write):
