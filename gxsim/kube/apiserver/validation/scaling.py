@@ -4,8 +4,8 @@ from collections.abc import Mapping
 from typing import Any
 
 from gxsim.kube.apiserver.field_errors import FieldErrors, forbidden, invalid, invalid_choice, one_of, required
+from gxsim.kube.apiserver.validation.int_or_percent import count_or_percent_violations, max_percent_violations
 from gxsim.kube.apiserver.validation.metadata import selector_violations
-from gxsim.kube.apiserver.validation.workloads import count_or_percent_violations, max_percent_violations
 from gxsim.util.units import parse_quantity
 
 Object = Mapping[str, Any]

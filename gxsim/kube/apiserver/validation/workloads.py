@@ -15,6 +15,7 @@ from gxsim.kube.apiserver.field_errors import (
     required,
 )
 from gxsim.kube.apiserver.syntax import dns_label, percent
+from gxsim.kube.apiserver.validation.int_or_percent import count_or_percent_violations, max_percent_violations
 from gxsim.kube.apiserver.validation.metadata import matches, selector_violations
 from gxsim.kube.apiserver.validation.pods import template_violations
 from gxsim.kube.apiserver.validation.storage import claim_spec_violations
@@ -185,17 +186,3 @@ def _amount(value: int | str | None) -> int:
     if isinstance(value, str):
         return 0 if percent(value) else int(value[:-1])
     return value or 0
-
-
-def count_or_percent_violations(path: str, value: int | str | None) -> FieldErrors:
-    """Yield the errors if *value* is neither a non-negative integer nor a percentage."""
-    if isinstance(value, str):
-        yield from each_invalid(path, value, percent(value))
-    else:
-        yield from not_negative(path, value)
-
-
-def max_percent_violations(path: str, value: int | str | None) -> FieldErrors:
-    """Yield an error if *value* is a percentage above 100."""
-    if isinstance(value, str) and not percent(value) and int(value[:-1]) > 100:
-        yield invalid(path, value, "must not be greater than 100%")
