@@ -24,6 +24,7 @@ from gxsim.commands.changes.diff.result import DiffResult
 from gxsim.commands.changes.diff.rules.connection_table import CLOSES, OPENS
 from gxsim.commands.changes.diff.rules.removal import RECREATED
 from gxsim.commands.changes.review.base.edits import ChangeType
+from gxsim.commands.changes.review.file_line import FileLine
 from gxsim.commands.changes.review.findings import (
     ACCEPTED,
     ERROR,
@@ -395,5 +396,5 @@ def _connections_grid(review: DiffResult) -> Grid:
         (kept("From"), lambda change: str(change.from_)),
         (kept("To"), lambda change: str(change.to)),
         (kept("Ports"), lambda change: change.ports if change.is_certain else f"{change.ports} (possibly)"),
-        (kept("Where"), lambda change: str(change.location)),
+        (kept("Where"), lambda change: str(FileLine(change.file, change.line))),
     )
