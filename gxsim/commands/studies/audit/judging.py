@@ -37,7 +37,7 @@ class JudgedAssertion(NamedTuple):
 
     @property
     def agrees(self) -> bool:
-        """Whether the input has the stated value, regardless of whether that input is assumed."""
+        """True if the input has the stated value, even if that input is assumed."""
         return _compare(self.assertion, replace(self.measured, depends_on="", bounds=None)) == HOLDS
 
     @property

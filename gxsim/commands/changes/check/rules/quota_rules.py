@@ -201,7 +201,7 @@ def _pod_quota_findings(
 
 
 class QuotaHeadroom(NamedTuple):
-    """How many objects are *present*, how many *more* a quota admits, and the *denial* of the one after that."""
+    """The number of objects *present*, how many *more* a quota admits, and the *denial* of the one after that."""
 
     present: int
     more: int

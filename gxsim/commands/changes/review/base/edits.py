@@ -123,7 +123,7 @@ def differing_path(old: Any, new: Any) -> FieldPath:
 
 
 class ChangeType(StrEnum):
-    """What a change does to an object or a field."""
+    """The kind of change to an object or a field."""
 
     ADD = "add"
     UPDATE = "update"

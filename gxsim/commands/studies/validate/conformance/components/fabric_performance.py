@@ -120,7 +120,7 @@ class RelationValue:
 
     @property
     def holds(self) -> bool:
-        """Whether the value is within its tolerance."""
+        """True if the value is within its tolerance."""
         return self.measured[0] / self.factor <= self.value <= self.measured[1] * self.factor
 
     def __str__(self) -> str:
