@@ -4,17 +4,16 @@ from __future__ import annotations  # so that users can read signatures without 
 
 import sys
 from collections.abc import Callable
-from dataclasses import fields, replace
+from dataclasses import replace
 from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any, cast
 
 lazy import pandas
 
 from gxsim.analysis.base.result import CommandResult as Result
-from gxsim.analysis.base.result import Size
+from gxsim.analysis.base.result import Size, find_table_fields
 from gxsim.commands.report.render import render, render_findings
 from gxsim.errors import ScenarioError
-from gxsim.model.base.table import Table
 from gxsim.notebook.names import attribute_error
 from gxsim.notebook.python_advice import VARIABLE, advising_in_python
 from gxsim.notebook.table_attributes import TableAttributes
@@ -161,8 +160,7 @@ class Reply[ResultT: Result](TableAttributes):
     @cached_property
     def _table_names(self) -> dict[str, str]:
         """Map each table's name, and the name of the field that holds it, to the table's name."""
-        values = ((field.name, getattr(self.answer, field.name)) for field in fields(self.answer))
-        aliases = {name: value.name for name, value in values if isinstance(value, Table)}
+        aliases = {name: table.name for name, table in find_table_fields(self.answer).items()}
         return aliases | {name: name for name in self.answer.tables}
 
     def __getstate__(self) -> dict[str, Any]:

@@ -6,6 +6,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, fields
 from typing import TYPE_CHECKING, Literal, Protocol, cast, final
 
+from msgspec import Struct, structs
+
 from gxsim.analysis.base.verdict import Verdict, qualify_verdict
 from gxsim.errors import ScenarioError
 from gxsim.loader.files.fields import suggest_name
@@ -29,6 +31,10 @@ class _Judged[V: Verdict | None](Protocol):
 
     @property
     def gaps(self) -> tuple[Gap, ...]: ...
+
+
+class ResultPart(Struct, frozen=True):
+    """Fields of a result that are set together. Its tables count as fields of the result, in its place."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,8 +71,7 @@ class CommandResult:
     @property
     def tables(self) -> Mapping[str, Table]:
         """The fields that hold a Table, keyed by table name, in field order."""
-        values = (getattr(self, field.name) for field in fields(self))
-        return tables_by_name(*(value for value in values if isinstance(value, Table)))
+        return tables_by_name(*find_table_fields(self).values())
 
     @property
     def notes(self) -> tuple[Note, ...]:
@@ -96,6 +101,15 @@ class CommandResult:
 
     def _ipython_display_(self) -> None:
         render(self)._ipython_display_()
+
+
+def find_table_fields(result: CommandResult) -> dict[str, Table]:
+    """Return the tables in the fields of *result* and of its parts, by field name and in field order."""
+    values = {}
+    for field in fields(result):
+        value = getattr(result, field.name)
+        values |= structs.asdict(value) if isinstance(value, ResultPart) else {field.name: value}
+    return {name: value for name, value in values.items() if isinstance(value, Table)}
 
 
 def tables_by_name(*tables: Table) -> dict[str, Table]:

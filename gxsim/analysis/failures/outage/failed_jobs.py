@@ -8,6 +8,7 @@ from typing import Annotated
 import numpy as np
 from msgspec import structs
 
+from gxsim.analysis.base.result import ResultPart
 from gxsim.analysis.base.runs.failures import MAX_WARM_UP_S
 from gxsim.analysis.base.runs.runner import simulate_failures
 from gxsim.analysis.failures.outage.effects import Effect, FailedJob, FailedPod
@@ -142,7 +143,43 @@ def _find_possible_job_failures(failure: SimulatedFailure) -> dict[str, Event]:
     return {top_owners[name].key: event for name, event in events.items() if event.reason != "DeadlineExceeded"}
 
 
-def scoped_job_tables(failure: SimulatedFailure, run: ObservedRun) -> tuple[Table[JobOutcomeRow], Table[CronJobRow]]:
+class JobOutcomes(ResultPart, frozen=True, kw_only=True):
+    """What becomes of Jobs and other run-to-completion pods during a failure.
+
+    Attributes
+    ----------
+    failed_jobs
+        Jobs that fail permanently.
+    failed_pods
+        Run-to-completion pods without a Job that fail.
+    jobs, cron_jobs
+        The Jobs and CronJobs of the run and their outcomes.
+    affected
+        CronJobs and standalone Jobs whose problems differ from the baseline.
+    """
+
+    failed_jobs: Table[FailedJobRow]
+    failed_pods: Table[FailedPodRow]
+    jobs: Table[JobOutcomeRow]
+    cron_jobs: Table[CronJobRow]
+    affected: frozenset[str]
+
+
+def find_job_outcomes(failure: SimulatedFailure) -> JobOutcomes:
+    """Collect the outcomes of the Jobs in the namespace of *failure*."""
+    jobs, cron_jobs = _scoped_job_tables(failure, failure)
+    problems = _count_job_problems(jobs, cron_jobs)
+    in_baseline = _count_job_problems(*_scoped_job_tables(failure, failure.baseline)) if problems else {}
+    return JobOutcomes(
+        failed_jobs=failure.derive(failed_jobs_table),
+        failed_pods=failed_pods_table(failure.timeline, float(np.nextafter(failure.lost_s, 0.0)), failure.namespace),
+        jobs=jobs,
+        cron_jobs=cron_jobs,
+        affected=frozenset(name for name in problems if problems[name] != in_baseline.get(name)),
+    )
+
+
+def _scoped_job_tables(failure: SimulatedFailure, run: ObservedRun) -> tuple[Table[JobOutcomeRow], Table[CronJobRow]]:
     """Build the tables ``jobs`` and ``cron_jobs`` of *run*, limited to the failure's namespace."""
     case = failure.start.case
     jobs, cron_jobs = job_tables(run.timeline, case.model, case.began_unix_s)
@@ -150,15 +187,6 @@ def scoped_job_tables(failure: SimulatedFailure, run: ObservedRun) -> tuple[Tabl
         jobs.keep(lambda row: is_in_namespace(row.job, failure.namespace)),
         cron_jobs.keep(lambda row: is_in_namespace(row.cron_job, failure.namespace)),
     )
-
-
-def find_affected_jobs(
-    failure: SimulatedFailure, jobs: Table[JobOutcomeRow], cron_jobs: Table[CronJobRow]
-) -> frozenset[str]:
-    """Return the names of the CronJobs and standalone Jobs whose problems differ from those in the baseline."""
-    problems = _count_job_problems(jobs, cron_jobs)
-    in_baseline = _count_job_problems(*scoped_job_tables(failure, failure.baseline)) if problems else {}
-    return frozenset(name for name in problems if problems[name] != in_baseline.get(name))
 
 
 def _count_job_problems(

@@ -115,8 +115,8 @@ def _summarise(result: LossAnswer) -> EventOutcome:
 
 
 def _list_other_findings(result: LossAnswer, fixes: RiskFixes) -> Iterator[TrialFinding]:
-    yield from fixes.list_pool_findings(result.pool_refusals)
-    if result.unrestored_volumes:
+    yield from fixes.list_pool_findings(result.pools.pool_refusals)
+    if result.local_data.unrestored_volumes:
         yield build_manual_finding(LONGHORN_DISKS, ADD_DISK)
     if voters := list_lost_voters(result):
         yield build_manual_finding(LOST_VOTERS, f"If it happens, remove and re-add {listed(voters, 2)}")

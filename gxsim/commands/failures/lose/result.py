@@ -7,12 +7,12 @@ from typing import Annotated
 
 from gxsim.analysis.base.fix_table import FixRow
 from gxsim.analysis.base.gate import fails_gate
-from gxsim.analysis.base.result import CommandResult, tables_by_name
+from gxsim.analysis.base.result import CommandResult, ResultPart, tables_by_name
 from gxsim.analysis.base.runs.failures import BEGIN_S
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.failures.after.final_state import FinalState
 from gxsim.analysis.failures.outage.effects import StoreLoss
-from gxsim.analysis.failures.outage.failed_jobs import FailedJobRow, FailedPodRow
+from gxsim.analysis.failures.outage.failed_jobs import FailedJobRow, FailedPodRow, JobOutcomes
 from gxsim.analysis.failures.outage.impact import Impact, impacts_table, worst_verdict
 from gxsim.analysis.failures.outage.lost_data import LocalVolumeRow
 from gxsim.analysis.failures.outage.lost_files import EmptyDirRow, HostPathRow
@@ -30,6 +30,7 @@ from gxsim.analysis.fixes.advice.pending_fixes import propose_for_failures, root
 from gxsim.analysis.fixes.remediation.causes import Unavailability
 from gxsim.analysis.fixes.remediation.proposal import Proposal
 from gxsim.analysis.inputs.input_summary import InputSummary
+from gxsim.commands.failures.lose.local_data import LocalData
 from gxsim.kube.node_pools.controller import handles_notices
 from gxsim.kube.state import ClusterState
 from gxsim.kube.state.node_pools import PoolActivity
@@ -111,11 +112,53 @@ class UnselectedWorkloadRow(Row, frozen=True):
 WORKLOADS_WITHOUT_SERVICE = TableSchema.of(UnselectedWorkloadRow, "workloads_without_service", given_by=("gxsim lose",))
 
 
+class PoolResponse(ResultPart, frozen=True, kw_only=True):
+    """The nodes that are added after a failure, and what waits for them.
+
+    Attributes
+    ----------
+    new_nodes, pool_refusals
+        The nodes that node pools add, and why they add none for Pending pods. None without node pools.
+    waiting
+        Services and workloads that only wait for a per-pod node, as on Fargate.
+    uncertain
+        Services and workloads that are down at the end, but may get a node from a pool that is not fully known.
+    """
+
+    new_nodes: Table[NewNodeRow] | None
+    pool_refusals: Table[PoolRefusalRow] | None
+    waiting: frozenset[str]
+    uncertain: frozenset[str]
+
+
+class UnknownPlacement(ResultPart, frozen=True):
+    """The *names* of the Services and workloads whose pods the snapshot lacks.
+
+    *outages* has the downtime of those that go down if their pods run where gxsim places them.
+    """
+
+    names: tuple[str, ...] = ()
+    outages: tuple[ServiceEndpointsRow, ...] = ()
+
+    @property
+    def down(self) -> tuple[str, ...]:
+        """The names in ``outages``."""
+        return tuple(row.service for row in self.outages)
+
+
+class RepeatedRuns(ResultPart, frozen=True):
+    """The number of *runs* and of those with an outage, and the *ranges* of their metrics. One run has no ranges."""
+
+    runs: int = 1
+    outage_runs: int = 0
+    ranges: Table[RangeRow] | None = None
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LossAnswer(CommandResult):
     """The result of ``lose``. All times are in seconds since the start of the simulation.
 
-    With several ``runs``, the fields describe the first one. ``ranges`` and ``outage_runs`` cover all of them.
+    With several runs, the fields describe the first one, and ``repeats`` covers all of them.
 
     Attributes
     ----------
@@ -157,18 +200,10 @@ class LossAnswer(CommandResult):
         Members that restart without their Raft log.
     hanging
         Workloads with a volume on a storage system that lost quorum.
-    failed_jobs
-        Jobs that fail permanently.
-    failed_pods
-        Run-to-completion pods without a Job that fail.
-    jobs
-        The Jobs of the run and their outcomes.
-    cron_jobs
-        The CronJobs of the run and their outcomes.
+    job_outcomes
+        What becomes of Jobs, CronJobs and other run-to-completion pods.
     scalings
         HPA decisions since the failure.
-    hurt_jobs
-        CronJobs and standalone Jobs whose problems differ from the baseline.
     out_of_memory
         Pods that are OOMKilled or evicted under memory pressure.
     refused_by_webhooks
@@ -183,28 +218,8 @@ class LossAnswer(CommandResult):
         One row per failed node.
     pods
         What happened to each affected pod.
-    volumes
-        Local volumes on the failed nodes.
-    disk_losses
-        What each store would lose with the disks of the failed nodes, worst first.
-    unrestored_volumes
-        The Longhorn volumes whose lost replicas fit no remaining disk. Empty if the failure is repaired.
-    has_unchecked_disks
-        Whether Longhorn may lose replicas, but the input lacks the disks on which it would restore them.
-    host_paths
-        hostPath volumes whose data stays on the failed nodes.
-    empty_dirs
-        emptyDir volumes whose data is lost.
-    required_paths
-        hostPaths that replacement pods need, by workload.
-    unknown_copies
-        In-cluster storage systems that may have no replica of a volume left.
-    cluster_state_lost
-        Whether all etcd members ran on the failed nodes.
-    unknown_volumes
-        The number of PVCs of affected pods whose PV is not in the input.
-    emptied
-        The number of pods that lose emptyDir data.
+    local_data
+        The data on the failed nodes.
     control_plane_down
         Whether the control plane has an outage, including one that also occurs in the baseline.
     errors
@@ -219,12 +234,8 @@ class LossAnswer(CommandResult):
         Outcomes that depend on the order in which pods reach the scheduler.
     partly_evicted
         Whether evictions stopped after only some of the failed nodes were emptied.
-    on_new_nodes
-        Services and workloads that only wait for a per-pod node, as on Fargate.
-    new_nodes, pool_refusals
-        The nodes that node pools add, and why they add none for Pending pods. None without node pools.
-    on_unknown_pools
-        Services and workloads that are down at the end, but may get a node from a pool that is not fully known.
+    pools
+        The nodes that are added, and what waits for them.
     beginning
         A summary of the input and of the cluster before the failure.
     health
@@ -233,18 +244,12 @@ class LossAnswer(CommandResult):
         Workloads without a Service that the manifests scale to 0.
     starting
         Services and workloads whose start-up the failure interrupts.
-    on_unknown_nodes
+    unknown_placement
         Services and workloads whose pods the snapshot lacks.
-    outages_as_placed
-        The downtime of those that go down if their pods run where gxsim places them, as rows of ``services``.
     at
         The requested time of day; empty for an immediate failure.
-    runs
-        The number of simulated runs.
-    ranges
-        The distribution of each metric over the runs; None for a single run.
-    outage_runs
-        The number of runs that have an outage.
+    repeats
+        How the runs with different seeds vary.
     assessment
         How the impacts compare with the recovery targets and exceptions; None without any.
     judged
@@ -274,12 +279,8 @@ class LossAnswer(CommandResult):
     lost_majorities: Table[LostQuorumRow]
     lost_voters: Table[LostVoterRow]
     hanging: tuple[str, ...]
-    failed_jobs: Table[FailedJobRow]
-    failed_pods: Table[FailedPodRow]
-    jobs: Table[JobOutcomeRow]
-    cron_jobs: Table[CronJobRow]
+    job_outcomes: JobOutcomes
     scalings: Table[ScalingRow]
-    hurt_jobs: frozenset[str]
     out_of_memory: Table[OutOfMemoryRow]
     refused_by_webhooks: Table[WebhookRejectionRow]
     missing_pods: Table[MissingPodsRow]
@@ -287,17 +288,7 @@ class LossAnswer(CommandResult):
     refused_connections: Table[DeniedConnectionRow] | None
     node_losses: Table[NodeLossRow]
     pods: Table[PodFateRow]
-    volumes: Table[LocalVolumeRow]
-    disk_losses: tuple[Impact, ...]
-    unrestored_volumes: tuple[UnrestoredVolume, ...]
-    has_unchecked_disks: bool
-    host_paths: Table[HostPathRow]
-    empty_dirs: Table[EmptyDirRow]
-    required_paths: Mapping[str, Sequence[str]]
-    unknown_copies: tuple[str, ...]
-    cluster_state_lost: bool
-    unknown_volumes: int
-    emptied: int
+    local_data: LocalData
     control_plane_down: bool
     failing: Mapping[str, tuple[int, int]]
     errors: Mapping[ObjectRef, ErrorSeries] = field(repr=False)
@@ -305,21 +296,15 @@ class LossAnswer(CommandResult):
     pending: Table[PendingAtEndRow]
     races: Table[RaceRow] = field(default_factory=lambda: RACES.build(()))
     partly_evicted: bool
-    on_new_nodes: frozenset[str]
-    new_nodes: Table[NewNodeRow] | None
-    pool_refusals: Table[PoolRefusalRow] | None
-    on_unknown_pools: frozenset[str]
+    pools: PoolResponse
     beginning: InputSummary
     health: Health
     stopped: tuple[str, ...]
     starting: frozenset[str]
-    on_unknown_nodes: tuple[str, ...]
-    outages_as_placed: tuple[ServiceEndpointsRow, ...]
+    unknown_placement: UnknownPlacement
     at: str = ""
     selector: LabelSelector | None = field(default=None, repr=False)
-    runs: int = 1
-    ranges: Table[RangeRow] | None = None
-    outage_runs: int = 0
+    repeats: RepeatedRuns = field(default_factory=RepeatedRuns)
     assessment: Assessment | None = field(default=None, repr=False, compare=False)
     judged: Assessment | None = field(default=None, repr=False, compare=False)
     advice: Mapping[str, Table] = field(default_factory=dict)
@@ -349,11 +334,6 @@ class LossAnswer(CommandResult):
     def contending(self) -> tuple[str, ...]:
         """Workloads that compete for capacity which suffices for only some of them."""
         return tuple(sorted(race_objects(self.races, *POD_OUTCOMES)))
-
-    @property
-    def down_as_placed(self) -> tuple[str, ...]:
-        """The names in ``outages_as_placed``."""
-        return tuple(row.service for row in self.outages_as_placed)
 
     def propose_for_pending(self) -> Proposal | None:
         """Return the steps after which the failure leaves no pod Pending."""
@@ -391,7 +371,7 @@ class LossAnswer(CommandResult):
         """The tables by name. ``advice`` and ``recovery_actions`` are computed on first access."""
         tables = {**super(LossAnswer, self).tables, **tables_by_name(impacts_table(self.impacts))}
         tables |= tables_by_name(connection_error_table(self.errors), self.fixes)
-        losses = (DataLoss(impact.payload_as(StoreLoss).recovery) for impact in self.disk_losses)
+        losses = (DataLoss(impact.payload_as(StoreLoss).recovery) for impact in self.local_data.disk_losses)
         tables |= tables_by_name(data_recovery_table(losses), root_causes_with_fixes(self.judged, self.unavailability))
         tables |= tables_by_name(*(self.assessment.tables() if self.assessment else ()))
         return ChainMap(self.advice, tables)  # type: ignore[arg-type]  # never written to
@@ -435,15 +415,16 @@ class LossAnswer(CommandResult):
     def is_outage(self) -> bool:
         """True if the failure causes an outage in any run, or if the input itself leaves the cluster broken."""
         is_broken = self.taken_down or self.runs_nothing or self.control_plane_down
-        is_down = any(impact.is_down for impact in self.impacts)
-        return bool(is_down or self.outages or self.down_as_placed or self.outage_runs or is_broken)
+        is_down = self.outages or any(impact.is_down for impact in self.impacts)
+        return bool(is_down or self.unknown_placement.outages or self.repeats.outage_runs or is_broken)
 
     @property
     def harm(self) -> Verdict:
         """The worst of ``impacts``. Unlike ``is_outage``, it is only a warning if background software pauses."""
         if self.assessment:  # Lost redundancy meets every target.
             return self.assessment.verdict
-        return max(worst_verdict(self.impacts), Verdict.WARNING if self.unrestored_volumes else Verdict.OK)
+        redundancy = Verdict.WARNING if self.local_data.unrestored_volumes else Verdict.OK
+        return max(worst_verdict(self.impacts), redundancy)
 
     def fails_on(self, fail_on: str | None = None) -> bool:
         """Return True if ``gxsim lose`` exits with 1 under this ``--fail-on``. Raises ScenarioError if invalid."""
@@ -455,7 +436,7 @@ class LossAnswer(CommandResult):
     @property
     def certainly_missing(self) -> int:
         """The number of ``missing_pods``, except those that may get a node from a pool that is not fully known."""
-        uncertain = uncertain_workloads(self.pool_refusals)
+        uncertain = uncertain_workloads(self.pools.pool_refusals)
         return sum(row.pods for row in self.missing_pods.records() if row.workload not in uncertain)
 
     @property
@@ -473,6 +454,112 @@ class LossAnswer(CommandResult):
     def __repr__(self) -> str:
         names = listed([row.service for row in self.lost])
         return f"<Loss of {listed([target.name for target in self.targets])}; without a ready endpoint: {names}>"
+
+    # Users' programs read the fields of the parts under the following names.
+
+    @property
+    def failed_jobs(self) -> Table[FailedJobRow]:
+        return self.job_outcomes.failed_jobs
+
+    @property
+    def failed_pods(self) -> Table[FailedPodRow]:
+        return self.job_outcomes.failed_pods
+
+    @property
+    def jobs(self) -> Table[JobOutcomeRow]:
+        return self.job_outcomes.jobs
+
+    @property
+    def cron_jobs(self) -> Table[CronJobRow]:
+        return self.job_outcomes.cron_jobs
+
+    @property
+    def hurt_jobs(self) -> frozenset[str]:
+        return self.job_outcomes.affected
+
+    @property
+    def volumes(self) -> Table[LocalVolumeRow]:
+        return self.local_data.volumes
+
+    @property
+    def host_paths(self) -> Table[HostPathRow]:
+        return self.local_data.host_paths
+
+    @property
+    def empty_dirs(self) -> Table[EmptyDirRow]:
+        return self.local_data.empty_dirs
+
+    @property
+    def emptied(self) -> int:
+        return self.local_data.emptied
+
+    @property
+    def required_paths(self) -> Mapping[str, Sequence[str]]:
+        return self.local_data.required_paths
+
+    @property
+    def disk_losses(self) -> tuple[Impact, ...]:
+        return self.local_data.disk_losses
+
+    @property
+    def cluster_state_lost(self) -> bool:
+        return self.local_data.cluster_state_lost
+
+    @property
+    def unrestored_volumes(self) -> tuple[UnrestoredVolume, ...]:
+        return self.local_data.unrestored_volumes
+
+    @property
+    def has_unchecked_disks(self) -> bool:
+        return self.local_data.has_unchecked_disks
+
+    @property
+    def unknown_copies(self) -> tuple[str, ...]:
+        return self.local_data.unknown_copies
+
+    @property
+    def unknown_volumes(self) -> int:
+        return self.local_data.unknown_volumes
+
+    @property
+    def new_nodes(self) -> Table[NewNodeRow] | None:
+        return self.pools.new_nodes
+
+    @property
+    def pool_refusals(self) -> Table[PoolRefusalRow] | None:
+        return self.pools.pool_refusals
+
+    @property
+    def on_new_nodes(self) -> frozenset[str]:
+        return self.pools.waiting
+
+    @property
+    def on_unknown_pools(self) -> frozenset[str]:
+        return self.pools.uncertain
+
+    @property
+    def on_unknown_nodes(self) -> tuple[str, ...]:
+        return self.unknown_placement.names
+
+    @property
+    def outages_as_placed(self) -> tuple[ServiceEndpointsRow, ...]:
+        return self.unknown_placement.outages
+
+    @property
+    def down_as_placed(self) -> tuple[str, ...]:
+        return self.unknown_placement.down
+
+    @property
+    def runs(self) -> int:
+        return self.repeats.runs
+
+    @property
+    def ranges(self) -> Table[RangeRow] | None:
+        return self.repeats.ranges
+
+    @property
+    def outage_runs(self) -> int:
+        return self.repeats.outage_runs
 
 
 def find_unavailability(
@@ -511,14 +598,15 @@ def extract_failure_metrics(result: LossAnswer) -> RunMetrics:
 
 def _damage_flags(result: LossAnswer) -> Iterator[MetricKey]:
     """Yield a metric for each kind of damage that either occurs in a run or does not, such as an OOM kill."""
+    jobs, data = result.job_outcomes, result.local_data
     yield from (flag_metric(GROUP, row.group, LOST_VOTER) for row in result.lost_voters.records())
     yield from (flag_metric(WORKLOAD, row.workload, OUT_OF_MEMORY) for row in result.out_of_memory.records())
     yield from (flag_metric(WORKLOAD, row.workload, REFUSED) for row in result.refused_by_webhooks.records())
-    yield from (flag_metric(JOB, row.job, FAILS_PERMANENTLY) for row in result.failed_jobs.records())
-    yield from (flag_metric(POD, row.pod, FAILS_PERMANENTLY) for row in result.failed_pods.records())
+    yield from (flag_metric(JOB, row.job, FAILS_PERMANENTLY) for row in jobs.failed_jobs.records())
+    yield from (flag_metric(POD, row.pod, FAILS_PERMANENTLY) for row in jobs.failed_pods.records())
     yield from (flag_metric(WORKLOAD, name, HANGS) for name in result.hanging)
     yield from (flag_metric(SERVICE, name, DEGRADED) for name in result.degraded)
-    for table in (result.empty_dirs, result.host_paths):
+    for table in (data.empty_dirs, data.host_paths):
         yield from (flag_metric(WORKLOAD, row.workload, DATA_LEFT) for row in table.records())
     if result.control_plane_down:
         yield flag_metric(CONTROL_PLANE.kind, CONTROL_PLANE.key, DOWN)

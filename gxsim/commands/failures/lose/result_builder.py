@@ -15,14 +15,10 @@ from gxsim.analysis.base.runs.failures import BEGIN_S
 from gxsim.analysis.base.state.reported_trouble import find_current_reports
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.failures.outage.connection_errors import NO_TARGETS, ErrorTolerance, RunErrors
-from gxsim.analysis.failures.outage.data_recovery import DiskContents
 from gxsim.analysis.failures.outage.detectors import detect_impacts, find_new_denials
 from gxsim.analysis.failures.outage.effects import Effect
 from gxsim.analysis.failures.outage.failed_jobs import (
-    failed_jobs_table,
-    failed_pods_table,
-    find_affected_jobs,
-    scoped_job_tables,
+    find_job_outcomes,
 )
 from gxsim.analysis.failures.outage.find_impacts import (
     find_impacts,
@@ -35,11 +31,6 @@ from gxsim.analysis.failures.outage.find_impacts import (
 from gxsim.analysis.failures.outage.impact import WORKLOAD, Impact, object_ref
 from gxsim.analysis.failures.outage.impact_classes import ImpactClassifier
 from gxsim.analysis.failures.outage.lost_data import LostData
-from gxsim.analysis.failures.outage.lost_files import (
-    empty_dirs_table,
-    find_cleared_empty_dirs,
-    host_paths_table,
-)
 from gxsim.analysis.failures.outage.missing_pods import missing_pods_table
 from gxsim.analysis.failures.outage.ongoing_outages import is_foundation_outage, report_impact
 from gxsim.analysis.failures.outage.out_of_memory import out_of_memory_table
@@ -55,11 +46,14 @@ from gxsim.analysis.failures.outage.webhook_rejections import webhook_rejections
 from gxsim.analysis.fit.placement.restart_tables import build_not_restartable_table
 from gxsim.analysis.inputs.input_summary import InputSummary, get_summary
 from gxsim.analysis.inputs.missing_kinds import add_missing_kind_notes, has_preempted
+from gxsim.commands.failures.lose.local_data import find_local_data
 from gxsim.commands.failures.lose.result import (
     SERVICES_AFTER_LOSS,
     WORKLOADS_WITHOUT_SERVICE,
     LossAnswer,
+    PoolResponse,
     ServiceAfterLossRow,
+    UnknownPlacement,
     UnselectedWorkloadRow,
 )
 from gxsim.kube.datastores.resolution import find_stores
@@ -114,7 +108,6 @@ from gxsim.simulation.results.scalings import scaling_table
 from gxsim.simulation.results.scope import is_in_scope
 from gxsim.simulation.results.services import ServiceEndpointsRow, service_table
 from gxsim.simulation.results.workloads import node_failure_table
-from gxsim.simulation.storage.replica_disks import ReplicaDisks, UnrestoredVolume
 from gxsim.util.units import human_duration
 lazy from gxsim.simulation.storage.retained_wal import LONG_FAILURE_S, retained_wal_notes, unknown_wal_notes
 
@@ -143,8 +136,8 @@ class ResultBuilder:
         return self.with_impacts(self._collect_tables())
 
     def with_impacts(self, result: LossAnswer) -> LossAnswer:
-        """Return *result* with its impacts. Call it again after adding the tables ``races`` or ``ranges``."""
-        classifier, metrics = self.classifier, ranges.index_ranges(result.ranges)
+        """Return *result* with its impacts. Call it again after adding ``races`` or ``repeats``."""
+        classifier, metrics = self.classifier, ranges.index_ranges(result.repeats.ranges)
         detected = judge_preexisting(self._observed, result.beginning.services, result.case.cluster, result.lost_s)
         observed = [_refine_outage(impact, metrics) for impact in detected]
         observed = [_with_incident(impact, classifier, result.lost_s) for impact in observed]
@@ -212,23 +205,17 @@ class ResultBuilder:
         services = self._services_table(service_series, service_pods)
         workloads = self._workloads_table(workload_series, workload_pods)
         quorums = self.failure.derive(find_lost_quorums)
-        jobs, cron_jobs = scoped_job_tables(self.failure, self.failure)
-        unknown, as_placed = self._find_on_unknown_nodes({*service_pods, *workload_pods})
         # Connections to these Services do not depend on when the control plane detects the failure.
         fixed_or_headless = {
             service.key for service in state.cluster.services if service.selector is None or service.headless
         }
-        new_nodes, refusals = pool_tables(state) or (None, None)
-        refusals = refusals and refusals.keep(lambda row: self._is_in_scope(row.workload))
-        unrestored, has_unchecked_disks = self._check_replica_disks()
+        waiting = self._find_waiting_for_nodes(services, service_pods)
+        waiting |= self._find_waiting_for_nodes(workloads, workload_pods)
         return LossAnswer(
-            new_nodes=new_nodes,
-            pool_refusals=refusals,
-            on_unknown_pools=frozenset(vertex.key for vertex in find_uncertain_recoveries(self.failure)),
+            pools=self._find_pool_response(waiting),
             health=self.failure.health,
             outages=tuple(outage for outage in outages if outage.is_certain),
-            on_unknown_nodes=unknown,
-            outages_as_placed=as_placed,
+            unknown_placement=self._find_unknown_placement({*service_pods, *workload_pods}),
             case=case,
             state=self.failure.start.state,
             targets=self.failure.targets,
@@ -242,16 +229,10 @@ class ResultBuilder:
             hanging=tuple(
                 filter(self._is_in_scope, find_workloads_with_hung_volumes(self.failure.start.state, quorums))
             ),
-            failed_jobs=self.failure.derive(failed_jobs_table),
-            failed_pods=failed_pods_table(
-                self.timeline, float(np.nextafter(self.failure.lost_s, 0.0)), self.failure.namespace
-            ),
-            jobs=jobs,
-            cron_jobs=cron_jobs,
+            job_outcomes=find_job_outcomes(self.failure),
             scalings=scaling_table(self.timeline).keep(
                 lambda row: row.time_s >= lost_s and self._is_in_scope(row.workload)
             ),
-            hurt_jobs=find_affected_jobs(self.failure, jobs, cron_jobs),
             out_of_memory=out_of_memory_table(self.failure),
             refused_by_webhooks=webhook_rejections_table(self.failure),
             missing_pods=self.failure.derive(missing_pods_table),
@@ -259,17 +240,7 @@ class ResultBuilder:
             refused_connections=self.failure.derive(find_new_denials),
             node_losses=node_failure_table(self.timeline),
             pods=self.failure.pods.keep(lambda row: self._is_in_scope(row.workload)),
-            disk_losses=self._find_disk_losses(),
-            unrestored_volumes=unrestored,
-            has_unchecked_disks=has_unchecked_disks,
-            volumes=self.data_loss.local_volumes_table(),
-            host_paths=host_paths_table(self.failure),
-            required_paths=self.data_loss.required_paths_by_workload(),
-            unknown_copies=self.data_loss.systems_with_unknown_replicas(),
-            cluster_state_lost=self.data_loss.is_cluster_state_lost(),
-            unknown_volumes=len(self.data_loss.pvcs_without_pv),
-            empty_dirs=empty_dirs_table(self.failure),
-            emptied=len(self.failure.derive(find_cleared_empty_dirs)),
+            local_data=find_local_data(self.data_loss),
             control_plane_down=self._is_control_plane_down(),
             failing={
                 series.name: _count_dead_endpoints(series)
@@ -290,8 +261,6 @@ class ResultBuilder:
             },
             pending=pending_at_end_table(self.timeline).keep(lambda row: self._is_in_scope(row.workload)),
             partly_evicted=self.failure.is_partly_evicted(),
-            on_new_nodes=self._find_waiting_for_nodes(services, service_pods)
-            | self._find_waiting_for_nodes(workloads, workload_pods),
             beginning=summary.with_run(
                 self.failure.health, has_outage=len(failing) > 0, namespace=self.failure.namespace
             ),
@@ -445,13 +414,10 @@ class ResultBuilder:
             )
         return self.failure.filter_by_namespace(services), self.failure.filter_by_namespace(workloads)
 
-    def _find_on_unknown_nodes(self, known: Collection[str]) -> tuple[tuple[str, ...], tuple[ServiceEndpointsRow, ...]]:
-        """Return the Services and workloads that are not among the *known* ones because their nodes are unknown.
-
-        Also return the downtime rows of those that go down if their pods run where gxsim places them.
-        """
+    def _find_unknown_placement(self, known: Collection[str]) -> UnknownPlacement:
+        """Find the Services and workloads that are not among the *known* ones because their nodes are unknown."""
         if not self.failure.on_unknown_node.any():
-            return (), ()
+            return UnknownPlacement()
         pods_by_name = {name: all_member_pods(periods) for name, periods in long_running_services(self.state).items()}
         pods_by_name = self.failure.filter_by_namespace({**workloads_without_service(self.state), **pods_by_name})
         pods_by_name = {name: pods for name, pods in pods_by_name.items() if name not in known}
@@ -464,7 +430,7 @@ class ResultBuilder:
             if series.name in self.directly_down and not series.answering.all()
         }
         table = service_table([down[name] for name in sorted(down)], self.timeline.horizon_s, self.failure.health)
-        return (*sorted(down), *sorted(pods_by_name.keys() - down)), tuple(table.records())
+        return UnknownPlacement((*sorted(down), *sorted(pods_by_name.keys() - down)), tuple(table.records()))
 
     def _find_scaled_to_zero(self) -> Iterator[str]:
         """Yield the workloads without a Service that had a ready pod until a manifest scaled them to 0."""
@@ -494,6 +460,15 @@ class ResultBuilder:
             series.name: replace(interrupted[series.name], answering_at_start=int(series.answering.max()))
             for series in ready_series(self.failure.baseline.timeline, pods)
         }
+
+    def _find_pool_response(self, waiting: frozenset[str]) -> PoolResponse:
+        new_nodes, refusals = pool_tables(self.state) or (None, None)
+        return PoolResponse(
+            new_nodes=new_nodes,
+            pool_refusals=refusals and refusals.keep(lambda row: self._is_in_scope(row.workload)),
+            waiting=waiting,
+            uncertain=frozenset(vertex.key for vertex in find_uncertain_recoveries(self.failure)),
+        )
 
     def _find_waiting_for_nodes(self, table: Table, pods_by_name: Mapping[str, list[int]]) -> frozenset[str]:
         """Return the names in *table* that stay down only until a per-pod node starts, as on Fargate."""
@@ -530,20 +505,6 @@ class ResultBuilder:
                 )
             )
         return WORKLOADS_WITHOUT_SERVICE.build(rows)
-
-    def _find_disk_losses(self) -> tuple[Impact, ...]:
-        losses = DiskContents(self.failure.start.state, self.failure.case.model).lose(self.failure.nodes)
-        return tuple(impact for impact in losses if impact.severity is None and self._is_in_scope(impact.name))
-
-    def _check_replica_disks(self) -> tuple[tuple[UnrestoredVolume, ...], bool]:
-        """Return the volumes whose replicas Longhorn cannot restore, and whether the input lacks disks to tell."""
-        state = self.failure.start.state
-        if self.failure.duration_s is not None or not len(self.failure.nodes):
-            return (), False
-        disks = ReplicaDisks(state, self.failure.case.objects)
-        failed = {state.nodes[node].name for node in self.failure.nodes}
-        unrestored = tuple(volume for volume in disks.find_unrestored(failed) if self._is_in_scope(volume.claim))
-        return unrestored, any(map(self._is_in_scope, disks.list_unchecked(failed)))
 
     def _is_in_scope(self, name: str) -> bool:
         return is_in_namespace(name, self.failure.namespace)
@@ -594,16 +555,17 @@ def _broken_input(result: LossAnswer) -> Iterator[Impact]:
 
 def _unconfirmed(result: LossAnswer) -> Iterator[Impact]:
     """Yield what depends on where pods run that the snapshot lacks, and what occurs only with other seeds."""
-    for service in result.outages_as_placed:
+    unknown, repeats = result.unknown_placement, result.repeats
+    for service in unknown.outages:
         downtime_s = math.inf if service.none_to_s is None else service.none_s
         subject = _service_or_workload(result, service.service)
         yield Impact(subject, Effect.DOWN_AS_PLACED, downtime_s=downtime_s)
-    for name in result.on_unknown_nodes:
-        if name not in result.down_as_placed:
+    for name in unknown.names:
+        if name not in unknown.down:
             yield Impact(_service_or_workload(result, name), Effect.UNKNOWN_PLACEMENT)
     known = {*(outage.name for outage in result.outages), *result.anyway}
-    ranked = sorted(other_run_impacts(result.ranges, result.runs), key=lambda impact: impact.verdict)
+    ranked = sorted(other_run_impacts(repeats.ranges, repeats.runs), key=lambda impact: impact.verdict)
     others = {impact.name: impact for impact in ranked if impact.name not in known}.values()  # the worst of each
     yield from others
-    if result.outage_runs and not result.outages and all(impact.verdict < Verdict.OUTAGE for impact in others):
-        yield Impact(CLUSTER, Effect.DOWN_AS_PLACED if result.down_as_placed else Effect.DOWN, severity=Verdict.OUTAGE)
+    if repeats.outage_runs and not result.outages and all(impact.verdict < Verdict.OUTAGE for impact in others):
+        yield Impact(CLUSTER, Effect.DOWN_AS_PLACED if unknown.down else Effect.DOWN, severity=Verdict.OUTAGE)

@@ -9,13 +9,14 @@ from gxsim.analysis.base.fix_table import Fix, Label, list_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.failures.outage.cluster_dns import find_kept_dns
 from gxsim.analysis.failures.outage.effects import Effect, Pauses, StoreLoss
+from gxsim.analysis.failures.outage.failed_jobs import JobOutcomes
 from gxsim.analysis.failures.outage.impact import Impact, is_route, worst_verdict
 from gxsim.analysis.failures.outage.quorum_loss import KeptQuorum, find_kept_quorums
 from gxsim.analysis.failures.targets.mechanisms import MechanismFinder
 from gxsim.commands.failures.lose.fixes import LONGHORN_DISKS, LOST_VOTERS, find_loss_risks, list_lost_voters
 from gxsim.commands.failures.lose.immediate_impact import ImmediateImpact
 from gxsim.commands.failures.lose.report.table import ABOUT_LOSSES, LossWording, failed_place, until_the_end
-from gxsim.commands.failures.lose.result import AREA_KINDS, LossAnswer
+from gxsim.commands.failures.lose.result import AREA_KINDS, LossAnswer, RepeatedRuns
 from gxsim.kube.state import ClusterState
 from gxsim.kube.state.selection import pods_on_unknown_nodes
 from gxsim.loader.node_pools.node_sets import NodeSetKind, describe_node_set
@@ -104,7 +105,7 @@ def lose_answer(
             checked=[
                 *_describe_quorums(result, quorums),
                 *risks.describe_settled(),
-                *describe_pool_response(result.new_nodes, None),
+                *describe_pool_response(result.pools.new_nodes, None),
                 *_describe_new_places(result),
             ],
             assumed=[*load_caveats(result.impacts, harms, result.beginning), *_list_assumed(result)],
@@ -114,7 +115,7 @@ def lose_answer(
         details=lambda: [
             impact_details(map(wording.describe, wording.impacts)),
             *race_grids(result.races),
-            *pool_grids(result.new_nodes, result.pool_refusals),
+            *pool_grids(result.pools.new_nodes, result.pools.pool_refusals),
             *_detail_grids(result),
             *recovery_grids(advice),
         ],
@@ -133,7 +134,7 @@ def lose_answer(
 
 def _build_data_blocks(result: LossAnswer, fixes: Sequence[Fix]) -> Iterator[Block]:
     """Yield the blocks on Longhorn's replicas and on Raft logs that the failure destroys."""
-    volumes = result.unrestored_volumes
+    volumes = result.local_data.unrestored_volumes
     names, size = listed([volume.claim for volume in volumes], 2), sum(volume.size_bytes for volume in volumes)
     why = f"No remaining Longhorn disk can take the lost replicas of {names} ({human_bytes(size)})."
     yield from build_block(fixes, LONGHORN_DISKS, f"{names}: fewer copies until repair", why)
@@ -229,7 +230,7 @@ def _headline(result: LossAnswer, shown: Sequence[Impact], risks: Sequence[Risk]
 def _with_lost_data(headline: str, result: LossAnswer) -> str:
     """Add to the *headline* of an outage the important workloads that restart without their data."""
     assert result.judged is not None
-    judge, keys = result.judged.judge, {directory.workload for directory in result.empty_dirs.records()}
+    judge, keys = result.judged.judge, {directory.workload for directory in result.local_data.empty_dirs.records()}
     emptied = (ObjectRef(*workload) for workload in judge.classifier.graph.workloads if workload.key in keys)
     names = [str(ref) for ref in emptied if not judge.importance.of(ref).is_minor]
     return f"{headline} The data of {listed(names, 2)} is lost." if names else headline
@@ -244,14 +245,14 @@ def _down_now(result: LossAnswer) -> list[str]:
 def _until_recovery(result: LossAnswer) -> str:
     """Say what ends the permanent outages."""
     causes = {str(impact.root_object) for impact in result.impacts if impact.is_felt and impact.is_permanent}
-    return "until a new node starts" if causes and causes <= set(result.on_new_nodes) else until_the_end(result)
+    return "until a new node starts" if causes and causes <= result.pools.waiting else until_the_end(result)
 
 
 def _describe_length(result: LossAnswer, risk: Risk) -> str:
     """Say how long the outage of *risk* lasts, as in "for ~5m" or "until repair"."""
     impact = risk.impacts[0]
     if impact.is_permanent:
-        return "until a new node starts" if impact.name in result.on_new_nodes else until_the_end(result)
+        return "until a new node starts" if impact.name in result.pools.waiting else until_the_end(result)
     if impact.downtime_s is None:
         return "for an unknown time"
     return f"for {time_range(impact.downtimes_s)}"
@@ -262,12 +263,13 @@ def _lesser_clause(result: LossAnswer, shown: Sequence[Impact]) -> str:
     caused = [impact for impact in result.impacts if not impact.is_preexisting]
     lesser = (impact for impact in shown if not (impact.is_down or impact.is_preexisting or is_route(impact)))
     counts = Counter(impact.effect for impact in lesser)
-    if result.outage_runs and worst_verdict(caused) >= Verdict.OUTAGE:
-        return f"causes an outage in {result.outage_runs} of {result.runs} runs"
+    data, unknown, repeats = result.local_data, result.unknown_placement, result.repeats
+    if repeats.outage_runs and worst_verdict(caused) >= Verdict.OUTAGE:
+        return f"causes an outage in {repeats.outage_runs} of {repeats.runs} runs"
     if stall := next((impact for impact in caused if impact.effect is Effect.STALLS), None):
         return f"stalls channel {stall.name} for up to {approximate_duration(max(stall.downtimes_s))}"
-    if result.down_as_placed:
-        return f"may take down {listed(result.down_as_placed, 2)}; pod placement is unknown"
+    if unknown.down:
+        return f"may take down {listed(unknown.down, 2)}; pod placement is unknown"
     if result.control_plane_down:
         return "cannot be recovered from: the control plane is already down"
     worst = [impact for impact in caused if impact.verdict is worst_verdict(caused)]
@@ -275,8 +277,8 @@ def _lesser_clause(result: LossAnswer, shown: Sequence[Impact]) -> str:
         return clause
     if worst_verdict(caused).is_error and (clause := _describe_errors(result, worst)):
         return clause
-    if result.on_unknown_nodes:
-        return f"has an unknown effect on {listed(result.on_unknown_nodes, 2)}"
+    if unknown.names:
+        return f"has an unknown effect on {listed(unknown.names, 2)}"
     if clause := race_clause(result.races):
         return clause
     if stores := name_undecided_stores(caused):
@@ -295,11 +297,11 @@ def _lesser_clause(result: LossAnswer, shown: Sequence[Impact]) -> str:
         return f"may take down {counted(count, 'dependant')}"
     if groups := list(dict.fromkeys(voter.group for voter in result.lost_voters.records())):
         return f"causes no outage, but {listed(groups, 2)} loses a voter"
-    if count := len(result.unrestored_volumes):
+    if count := len(data.unrestored_volumes):
         return f"causes no outage, but Longhorn cannot restore the copies of {counted(count, 'volume')}"
     if clause := background_clause(shown):
         return clause
-    if len(result.empty_dirs) or len(result.host_paths):
+    if len(data.empty_dirs) or len(data.host_paths):
         return "causes no outage, but rescheduled pods lose their local data"
     further = "further " if _down_before(result) else ""
     return f"causes no {further}outage in {result.namespace}" if result.namespace else f"causes no {further}outage"
@@ -351,7 +353,7 @@ def _list_findings(result: LossAnswer) -> Iterator[str]:
             ".",
         )
     yield from _data_facts(result)
-    yield from describe_pool_response(None, result.pool_refusals)
+    yield from describe_pool_response(None, result.pools.pool_refusals)
     down = {service.service for service in result.lost}
     unanswered = (webhook.name for webhook in result.state.cluster.webhooks_calling(down))
     if webhooks := list(dict.fromkeys([*(row.webhook for row in result.refused_by_webhooks.records()), *unanswered])):
@@ -388,25 +390,25 @@ def _count_down_elsewhere(result: LossAnswer) -> int:
 
 def _data_facts(result: LossAnswer) -> Iterator[str]:
     """Yield a sentence on the data that the failure destroys, and one on data stored only on the failed nodes."""
-    lost = []
+    data, lost = result.local_data, []
     if voters := [name_in(voter.pod) for voter in result.lost_voters.records()]:
         lost.append(f"{listed(voters, 2)} (Raft log)")
-    if workloads := list(dict.fromkeys(name_in(row.workload) for row in result.empty_dirs.records())):
-        storage = "emptyDir" if all(row.path for row in result.empty_dirs.records()) else "no persistent volume"
+    if workloads := list(dict.fromkeys(name_in(row.workload) for row in data.empty_dirs.records())):
+        storage = "emptyDir" if all(row.path for row in data.empty_dirs.records()) else "no persistent volume"
         lost.append(f"{listed(workloads, 3)} ({storage})")
     if lost:
         yield f"Data loss: {', '.join(lost)}."
-    local = ["the cluster state (etcd)"] if result.cluster_state_lost else []
-    on_volumes = [impact for impact in result.disk_losses if impact.payload_as(StoreLoss).recovery.members[0].claims]
+    local = ["the cluster state (etcd)"] if data.cluster_state_lost else []
+    on_volumes = [impact for impact in data.disk_losses if impact.payload_as(StoreLoss).recovery.members[0].claims]
     yield from disk_loss_facts(on_volumes, "If the disk is lost too")
-    if len(result.volumes) and not on_volumes:
-        local.append(counted(len(result.volumes), "local volume"))
-    if workloads := list(dict.fromkeys(name_in(row.workload) for row in result.host_paths.records())):
+    if len(data.volumes) and not on_volumes:
+        local.append(counted(len(data.volumes), "local volume"))
+    if workloads := list(dict.fromkeys(name_in(row.workload) for row in data.host_paths.records())):
         local.append(f"hostPath data of {listed(workloads, 2)}")
     if local:
         fact = f"Stored only {failed_place(result)}: {listed(local)}."
         # A pod waits for its local volume, which its block says. Nothing else tells of the other data.
-        yield fact if result.cluster_state_lost or workloads else Detail(fact)
+        yield fact if data.cluster_state_lost or workloads else Detail(fact)
 
 
 def _connection_facts(result: LossAnswer) -> Iterator[str]:
@@ -441,10 +443,10 @@ def _list_unchecked(result: LossAnswer) -> Iterator[str]:
     if result.verdict is not Verdict.UNKNOWN:  # otherwise the gaps lead the answer
         volume_gaps = (gap for gap in result.gaps if gap.reason is GapReason.UNKNOWN_VOLUME)
         yield from (Essential(describe_gap(gap, result.beginning).problem) for gap in volume_gaps)
-    if result.has_unchecked_disks:
+    if result.local_data.has_unchecked_disks:
         yield "The input does not show whether Longhorn has disk space to rebuild the lost replicas."
-    if result.unknown_copies:
-        yield f"The input does not show whether {listed(result.unknown_copies, 2)} has a copy on another node."
+    if systems := result.local_data.unknown_copies:
+        yield f"The input does not show whether {listed(systems, 2)} has a copy on another node."
 
 
 def _describe_baseline(result: LossAnswer) -> Iterator[str]:
@@ -498,7 +500,7 @@ def _detail_grids(result: LossAnswer) -> list[Grid]:
         *moves_grids(MOVES.build(_list_moves(result)), "pods"),
         _grid("volumes", "Data on the failed nodes", ("Owner", "Storage", "Effect"), _data_rows(result)),
         _grid("timeline", "Timeline", ("Time since the failure", "Event"), _timeline_rows(result)),
-        _grid("jobs", "Jobs", ("Job", "Effect"), _job_rows(result), job_legend),
+        _grid("jobs", "Jobs", ("Job", "Effect"), _job_rows(result.job_outcomes), job_legend),
         _grid(
             "returns",
             "Recovery order",
@@ -511,9 +513,9 @@ def _detail_grids(result: LossAnswer) -> list[Grid]:
         ),
         _grid(
             "ranges",
-            f"Ranges of {result.runs} runs",
+            f"Ranges of {result.repeats.runs} runs",
             ("Object", "Metric", "Range", "Runs", "Worst seed"),
-            _range_rows(result),
+            _range_rows(result.repeats),
         ),
     ]
 
@@ -549,26 +551,27 @@ def _reduced_rows(result: LossAnswer) -> list[tuple[str, ...]]:
 
 def _data_rows(result: LossAnswer) -> Iterator[tuple[str, str, str]]:
     """Yield (owner, storage, effect of the failure) for each Raft log, emptyDir, local volume and hostPath affected."""
+    data = result.local_data
     for voter in result.lost_voters.records():
         yield voter.pod, f"Raft log ({voter.why})", f"must be removed from {voter.group} and added again"
-    for directory in result.empty_dirs.records():
+    for directory in data.empty_dirs.records():
         storage = f"emptyDir {directory.path}" if directory.path else "no persistent volume"
         yield directory.workload, storage, "starts empty"
-    for volume in result.volumes.records():
+    for volume in data.volumes.records():
         size = f" ({human_bytes(volume.size_bytes)})" if volume.size_bytes else ""
         yield volume.claim, f"local volume{size}", f"only on {volume.node}"
-    for impact in result.disk_losses:
+    for impact in data.disk_losses:
         yield (
             impact.name,
             "if the disk is lost",
             f"loses {describe_workload_loss(impact.payload_as(StoreLoss).recovery)}: {describe_copy(impact)}",
         )
-    for host_path in result.host_paths.records():
+    for host_path in data.host_paths.records():
         yield host_path.workload, f"hostPath {host_path.path}", f"stays on {host_path.node}"
-    for workload, paths in result.required_paths.items():
+    for workload, paths in data.required_paths.items():
         yield workload, f"hostPath {listed(paths)}", "must exist on the new node"
-    if result.emptied:
-        yield counted(result.emptied, "pod"), "emptyDir", "deleted with the pod"
+    if data.emptied:
+        yield counted(data.emptied, "pod"), "emptyDir", "deleted with the pod"
 
 
 def _timeline_rows(result: LossAnswer) -> list[tuple[str, str]]:
@@ -579,7 +582,7 @@ def _timeline_rows(result: LossAnswer) -> list[tuple[str, str]]:
     events.append(
         (min((fate.serving_s for fate in fates if fate.serving_s), default=None), "the first pod serves again")
     )
-    for node in result.new_nodes.records() if result.new_nodes else ():
+    for node in result.pools.new_nodes.records() if result.pools.new_nodes else ():
         purpose = f" to replace {node.replaces}" if node.replaces else ""
         events.append((node.requested_s, f"pool {node.pool} requests {node.node}{purpose}"))
         events.append((node.requested_s + node.wait_s, f"{node.node} is Ready"))
@@ -599,9 +602,9 @@ def _timeline_rows(result: LossAnswer) -> list[tuple[str, str]]:
     return [(duration(time_s - result.lost_s), event) for time_s, event in timed]
 
 
-def _job_rows(result: LossAnswer) -> Iterator[tuple[str, str]]:
+def _job_rows(jobs: JobOutcomes) -> Iterator[tuple[str, str]]:
     """Yield (name, outcome) for each CronJob and Job that the failure affects."""
-    for cron_job in (item for item in result.cron_jobs.records() if item.cron_job in result.hurt_jobs):
+    for cron_job in (item for item in jobs.cron_jobs.records() if item.cron_job in jobs.affected):
         outcomes = {
             "succeeded": cron_job.succeeded,
             "failed": cron_job.failed,
@@ -610,13 +613,13 @@ def _job_rows(result: LossAnswer) -> Iterator[tuple[str, str]]:
         }
         counts = ", ".join(f"{count} {outcome}" for outcome, count in outcomes.items() if count) or "no run finished"
         yield cron_job.cron_job, f"{counts}; up to {duration(cron_job.without_success_s)} without a success"
-    for job in (item for item in result.jobs.records() if (item.cron_job or item.job) in result.hurt_jobs):
+    for job in (item for item in jobs.jobs.records() if (item.cron_job or item.job) in jobs.affected):
         yield job.job, "; ".join(filter(None, [job.outcome, brief_text(job.why)]))
 
 
-def _range_rows(result: LossAnswer) -> Iterator[tuple[str, ...]]:
+def _range_rows(repeats: RepeatedRuns) -> Iterator[tuple[str, ...]]:
     """Yield (object, metric, range over the runs, runs above zero, seed of the highest value) for each metric."""
-    for figure in result.ranges.records() if result.ranges else ():
+    for figure in repeats.ranges.records() if repeats.ranges else ():
         bounds = (figure.low, figure.high)
         texts = [duration(value) if figure.unit == DURATION else f"{value:g}" for value in bounds]
         runs = f"{figure.runs_above_zero} of {figure.runs}"
