@@ -39,7 +39,7 @@ DISK_ERRORS = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG, errno.EIO)
 MAX_CRASH_MESSAGE_LENGTH = 300
 MAX_SKIPPED_FILES = 5  # listed below an input error
 # Arguments of the public functions whose CLI parameter has another name.
-PARAMETERS = {"horizon_days": "horizon", "label": "region", "node_shapes": "node_shape", "rates": "rate"}
+PARAMETERS = {"horizon_days": "horizon", "label": "region", "rates": "rate"}
 COMMAND_ALIASES = {"optimize": "optimise"}
 # snapshot connects by itself, and init writes a Scenario that must refer to a file.
 WITHOUT_LIVE_OPTIONS = ("snapshot", "init")

@@ -16,11 +16,11 @@ from gxsim.analysis.fit.placement.inventory import CLUSTER_TABLES
 from gxsim.analysis.fixes.edits.edits import CHANGE_ORDER, Changes, list_changes
 from gxsim.analysis.fixes.edits.function_edits import call_on_objects
 from gxsim.analysis.inputs.case import Scheduler
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.files.fields import as_list
 from gxsim.loader.files.in_memory import Document, File, InMemoryInputs
+from gxsim.loader.load_options import LoadOptions
 from gxsim.loader.render.options import MODEL_PREFIX, RenderOptions
 from gxsim.loader.render.path_patterns import Exclusions, exclusions_for
 from gxsim.notebook.commands import ClusterCommands, Names, flatten_names, growth_text

@@ -14,11 +14,11 @@ from gxsim.analysis.fixes.edits.function_edits import EditedObjects
 from gxsim.analysis.fixes.edits.plans import list_model_fields, sets_model
 from gxsim.analysis.fixes.edits.revisions import Revision
 from gxsim.analysis.inputs.case import resolve_case
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.files.bundled_files import FileBundle, read_bundled, use_bundle
 from gxsim.loader.files.in_memory import InMemoryInputs
+from gxsim.loader.load_options import LoadOptions
 from gxsim.loader.reading import ParsedInput, read_paths, with_more_paths
 from gxsim.loader.render.options import RenderOptions, use_render_options
 from gxsim.model.k8s.scheduler_policy import Policy

@@ -26,6 +26,7 @@ def command_words(words: Sequence[str], options: Mapping[str, Sequence[object] |
     """Build the argument list of a gxsim command: ``gxsim``, *words*, and each of *options* once per value.
 
     Empty words and values are dropped. A ``-f`` value that is not a file on disk is replaced by its own options.
+    The value True stands for a switch.
     """
     command = ["gxsim", *filter(None, words)]
     for name, values in options.items():
@@ -34,14 +35,11 @@ def command_words(words: Sequence[str], options: Mapping[str, Sequence[object] |
                 command += file.options
             elif isinstance(value, InputFromOptions):
                 command += value.options
+            elif value is True:
+                command.append(name)
             elif value not in ("", None):
                 command += [name, mask_option(name, str(value))]
     return tuple(command)
-
-
-def format_variables(variables: Mapping[str, str]) -> list[str]:
-    """Return the values of ``--set-var`` that repeat *variables*."""
-    return [mask_option("--set-var", f"{name}={value}") for name, value in variables.items()]
 
 
 def mask_command_line(words: Sequence[str]) -> list[str]:

@@ -489,7 +489,7 @@ def test_the_help_prints_all_that_is_written(run: Run, monkeypatch: pytest.Monke
 def test_nodes_that_the_input_lacks_can_be_given_to_every_command_that_answers_from_a_cluster() -> None:
     for name, command in typer.main.get_command(cli.app).commands.items():
         options = {parameter.name for parameter in command.params}
-        assert "filename" not in options or "node_shape" in options or name == "snapshot", name
+        assert "filename" not in options or "node_shapes" in options or name == "snapshot", name
 
 
 @pytest.mark.slow

@@ -3,9 +3,9 @@
 import pytest
 
 import gxsim
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.loading import load_scenario
 from gxsim.errors import ScenarioError
+from gxsim.loader.load_options import LoadOptions
 from gxsim.loader.scenario.inputs import resolve_input_path
 from tests.support import builders as b
 

@@ -6,9 +6,9 @@ from pathlib import Path
 import pytest
 
 from gxsim.analysis.inputs.case import resolve_case
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
+from gxsim.loader.load_options import LoadOptions
 from gxsim.loader.nodes.node_shape import build_nodes
 from gxsim.loader.scenario.kinds import bundled_folder
 from gxsim.model.base.notes import PLACEMENT_SIMULATED

@@ -8,6 +8,7 @@ import pytest
 import gxsim
 from gxsim.loader.case import Case, load_case
 from gxsim.loader.files.documents import Document
+from gxsim.loader.load_options import LoadOptions
 from gxsim.loader.render.chart_cache import CACHE_VARIABLE
 from gxsim.loader.render.options import use_render_options
 from tests.support.builders import dump_yaml, write_files
@@ -97,7 +98,7 @@ def repository(tmp_path, monkeypatch):
 def load(files, *paths, variables=None, **options) -> Case:
     write_files(files)
     with use_render_options(**options):
-        return load_case(paths or ".", variables=variables, allow_all_rejected=True)
+        return load_case(paths or ".", LoadOptions(variables=variables), allow_all_rejected=True)
 
 
 def review(files, edits, *paths, **options):

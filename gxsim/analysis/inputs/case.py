@@ -5,7 +5,6 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Protocol
 
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.errors import ScenarioError
 from gxsim.kube.scheduler.registry import with_policy
 from gxsim.loader import case as reading
@@ -21,6 +20,7 @@ from gxsim.loader.files.in_memory import (
     accepts_in_memory,
     expand_home,
 )
+from gxsim.loader.load_options import DEFAULT_OPTIONS, LoadOptions
 from gxsim.loader.node_pools.pools import ABOUT_NODE_POOLS, without_node_pools
 from gxsim.loader.objects.hpa import with_replicas_for_demand
 from gxsim.loader.reading import ParsedInput
@@ -56,7 +56,7 @@ Scheduler = Document | Policy
 
 def resolve_case(
     inputs: Input | ParsedInput,
-    options: LoadOptions | None = None,
+    options: LoadOptions = DEFAULT_OPTIONS,
     *,
     former_nodes: Collection[str] = (),
     missing_nodes: MissingNodes = MissingNodes.REJECT,
@@ -71,12 +71,11 @@ def resolve_case(
     the caller. If no workload could be rendered, raise ScenarioError unless *allow_unrendered* is set. A gate turns
     *allow_damaged* off, so that a damaged file in a dump raises too.
     """
-    memory, options = InMemoryInputs(), options or LoadOptions()
-    scheduler, strict = options.scheduler, options.strict
+    memory, scheduler, strict = InMemoryInputs(), options.scheduler, options.strict
     if callable(scheduler):
         raise ScenarioError("scheduler", "got a function; pass gxsim.Policy(filter=…) or gxsim.Policy(score=…)")
     policy = scheduler if isinstance(scheduler, Policy) else None
-    paths, scheduler_file = memory.to_paths(inputs), memory.to_path(scheduler)
+    paths, options = memory.to_paths(inputs), replace(options, scheduler=memory.to_path(scheduler))
     inputs = getattr(paths, "case", paths)
     if isinstance(inputs, Case):
         if options.needs_files:
@@ -88,10 +87,7 @@ def resolve_case(
     with step(LOAD), mounted(*memory.files):
         case = reading.load_case(
             paths,
-            options.node_shapes,
-            options.variables,
-            None if policy else scheduler_file,
-            strict=strict,
+            options,
             former_nodes=former_nodes,
             missing_nodes=missing_nodes,
             allow_all_rejected=allow_all_rejected,

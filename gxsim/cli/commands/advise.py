@@ -4,12 +4,12 @@ from typing import Annotated
 
 import typer
 
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.loading import with_loading
 from gxsim.cli.common.output import Files, Usage, echo
 from gxsim.cli.common.output_paths import with_output_folder
 from gxsim.cli.common.view import View, with_view
+from gxsim.loader.load_options import LoadOptions
 from gxsim.util.output_folder import OutputFolder
 from gxsim.util.output_record import FIX_FILES
 from gxsim.util.sentences import Option

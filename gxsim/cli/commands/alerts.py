@@ -6,11 +6,11 @@ lazy from collections.abc import Iterable, Sequence
 
 import typer
 
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.loading import load_scenario, with_loading
 from gxsim.cli.common.output import MoreFiles
 from gxsim.cli.common.view import View, with_view
+from gxsim.loader.load_options import LoadOptions
 from gxsim.util.progress import SIMULATE, step
 lazy from gxsim.cli.common.answers import show_answer
 lazy from gxsim.commands.failures.alerts.alerts import alerts as simulate_alerts
@@ -23,7 +23,7 @@ lazy from gxsim.report.text.junit import JUnitCase, junit_xml
 lazy from gxsim.util.atomic_write import check_output_file, write_file
 
 
-@with_loading(without=["scheduler_config"])
+@with_loading(without=["scheduler"])
 @with_view()
 @with_edits
 def alerts(

@@ -1,27 +1,27 @@
 """``gxsim audit``: check documented statements against the cluster."""
 
 from pathlib import Path
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.loading import with_loading
 from gxsim.cli.common.output import MoreFiles, echo
 from gxsim.cli.common.output_paths import with_output_folder
 from gxsim.cli.common.view import View, with_view
+from gxsim.loader.load_options import LoadOptions
 from gxsim.util.output_folder import OutputFolder
 from gxsim.util.output_record import REPORT_FILES
 from gxsim.util.sentences import Option
 lazy from gxsim.cli.common.answers import show_answer
 lazy from gxsim.commands.report.render import render
-lazy from gxsim.commands.studies.audit.audit import audit as run_audit
+lazy from gxsim.commands.studies.audit.audit import run_audit
 lazy from gxsim.commands.studies.audit.report.page import audit_files
 lazy from gxsim.report.page.files import list_inputs, summary
 
 
-@with_loading(without=["scheduler_config", "no_autoscaling"])
+@with_loading(without=["scheduler", "autoscaling"])
 @with_view(has_namespaces=False)
 @with_edits
 @with_output_folder("Write an HTML report and the tables.", REPORT_FILES)
@@ -63,14 +63,8 @@ def audit(
     paths: list[str | Path] = [*filter(None, [path]), *(filename or ())]
     if not (paths or claims):
         raise typer.BadParameter("give a Claims file, a folder with a claims.yaml, or the bundled example gx")
-    options: dict[str, Any] = loading.keywords | edits.given
     result = run_audit(
-        paths,
-        claims=claims,
-        record=record or (),
-        only=only or (),
-        fail_on=fail_on,
-        **options,
+        paths, loading, edits.given, claims=claims, record=record or (), only=only or (), fail_on=fail_on
     )
     arguments: list[str | Option] = [str(path)] if path else []
     arguments += [Option("--claims", str(claims))] if claims else []

@@ -5,18 +5,18 @@ from typing import Annotated
 
 import typer
 
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.loading import with_loading
 from gxsim.cli.common.output import Files, echo, echo_text
 from gxsim.cli.common.output_paths import with_output_folder
 from gxsim.cli.common.view import View, with_view
 from gxsim.errors import ScenarioError
+from gxsim.loader.load_options import LoadOptions
 from gxsim.util.output_folder import OutputFolder
 from gxsim.util.output_record import CUT_SETS, REPORT_FILES
 lazy from gxsim.analysis.inputs.case import resolve_case
 lazy from gxsim.cli.common.answers import show_answer
-lazy from gxsim.commands.failures.availability.availability import availability as estimate
+lazy from gxsim.commands.failures.availability.availability import estimate_availability
 lazy from gxsim.commands.failures.availability.replay import scenario_for_cut_set
 lazy from gxsim.commands.failures.availability.report.page import availability_files, scenario_text
 lazy from gxsim.commands.report.render import render
@@ -57,13 +57,9 @@ def availability(
         case = edits.made_to(case, view, loading)
         echo_text(scenario_text(scenario_for_cut_set(case, scenario_of), case, Path()))
         return
-    result = estimate(
-        filename,
-        seed=seed,
-        all_cut_sets=all_cut_sets,
-        namespace=view.namespace,
-        **loading.keywords,
-        **edits.changes(view.in_namespace),
+    changes = edits.changes(view.in_namespace)
+    result = estimate_availability(
+        filename, loading, changes, seed=seed, all_cut_sets=all_cut_sets, namespace=view.namespace
     )
     if out is None:
         show_answer(render(result), view)

@@ -4,18 +4,18 @@ from typing import Annotated
 
 import typer
 
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.loading import with_loading
 from gxsim.cli.common.output import Files, echo
 from gxsim.cli.common.view import View, with_view
+from gxsim.loader.load_options import LoadOptions
 lazy from gxsim.analysis.inputs.case import resolve_case
 lazy from gxsim.cli.common.answers import show_answer
 lazy from gxsim.commands.traffic.can_i.can_i import can_i as ask
 lazy from gxsim.commands.traffic.can_i.report import can_i_answer, input_caveats
 
 
-@with_loading(without=["scheduler_config", "no_autoscaling"])
+@with_loading(without=["scheduler", "autoscaling"])
 @with_view(has_namespaces=False)
 @with_edits
 def can_i(

@@ -4,7 +4,6 @@ from functools import partial
 
 import typer
 
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.finding_files import AllowUnrendered, CodeQuality, FindingFiles, Junit, Sarif
 from gxsim.cli.common.loading import with_loading
@@ -12,6 +11,7 @@ from gxsim.cli.common.output import FailOn, Files, echo
 from gxsim.cli.common.output_paths import with_output_folder
 from gxsim.cli.common.targets import MaxDowntime, Suites
 from gxsim.cli.common.view import View, with_view
+from gxsim.loader.load_options import LoadOptions
 from gxsim.util.output_folder import OutputFolder
 from gxsim.util.output_record import EXCEPTIONS, PLAN_FILES
 from gxsim.util.units import counted

@@ -3,11 +3,10 @@
 import gc
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.after import AFTER_HELP, AfterOptions, By, SortBy, write_changed_cluster
 from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.finding_files import AllowUnrendered, CodeQuality, FindingFiles, Junit, Sarif
@@ -17,6 +16,7 @@ from gxsim.cli.common.output_paths import with_output_folder
 from gxsim.cli.common.rendering import Exclude
 from gxsim.cli.common.targets import MaxDowntime, Suites
 from gxsim.cli.common.view import Format, View, with_view
+from gxsim.loader.load_options import LoadOptions
 from gxsim.loader.render.options import current_render_options
 from gxsim.util.output_folder import OutputFolder
 from gxsim.util.output_record import AFTER, PLAN_FILES
@@ -30,7 +30,7 @@ lazy from gxsim.commands.changes.review.source.equal_documents import EqualDocum
 lazy from gxsim.commands.changes.review.source.render_command import RenderCommand
 lazy from gxsim.commands.changes.review.source.sides import open_sides
 lazy from gxsim.commands.changes.review.suite.detection import is_suite
-lazy from gxsim.commands.studies.sweep.paired import paired
+lazy from gxsim.commands.studies.sweep.paired import compare_scenarios
 lazy from gxsim.commands.studies.sweep.report.paired import paired_answer
 lazy from gxsim.loader.nodes.node_shape import build_nodes_from_shapes
 lazy from gxsim.loader.usage_formats.detect import QueriedUsage
@@ -124,8 +124,11 @@ def diff(
         others |= {"--max-downtime": max_downtime, "--by": by, "--sort-by": sort_by, "--out": out.path if out else None}
         if option := next(filter(others.get, others), ""):
             raise typer.BadParameter(f"--runs compares two scenarios and has no findings; leave out {option}")
-        changes = edits.changes(view.in_namespace)
-        raise typer.Exit(_print_pairs(sides, fail_on, view, runs=runs, seed=seed, **loading.keywords, **changes))
+        check_fail_on(fail_on)
+        gc.enable()  # the entry point has turned it off for a single comparison
+        paired = compare_scenarios(sides[0], sides[1], loading, edits.changes(view.in_namespace), runs=runs, seed=seed)
+        show_answer(paired_answer(paired), view)
+        raise typer.Exit(int(paired.fails_on(fail_on)))
     if seed is not None:
         raise typer.BadParameter("--seed requires --runs; add --runs 24")
     # Options that add to the answer, or that may reject the input, need the cluster even if the documents are equal.
@@ -189,12 +192,3 @@ def _print_unchanged(equal: EqualDocuments, node_shapes: Sequence[str], fail_on:
     check_fail_on(fail_on)
     build_nodes_from_shapes(node_shapes)
     show_answer(unchanged_answer(equal), view)
-
-
-def _print_pairs(sides: list[list[Path]], fail_on: str, view: View, **options: Any) -> int:
-    """Print the paired differences of two *sides*, and return the exit code."""
-    check_fail_on(fail_on)
-    gc.enable()  # the entry point has turned it off for a single comparison
-    answer = paired(*sides, **options)
-    show_answer(paired_answer(answer), view)
-    return int(answer.fails_on(fail_on))

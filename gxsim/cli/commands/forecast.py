@@ -5,7 +5,6 @@ from typing import Annotated
 
 import typer
 
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.capacity import PAGE_HELP, show_capacity
 from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.loading import load_scenario, with_loading
@@ -13,6 +12,7 @@ from gxsim.cli.common.output import MoreFiles, ScenarioName
 from gxsim.cli.common.output_paths import with_output_folder
 from gxsim.cli.common.targets import Suites
 from gxsim.cli.common.view import View, with_view
+from gxsim.loader.load_options import LoadOptions
 from gxsim.util.output_folder import OutputFolder
 from gxsim.util.output_record import PLAN_FILES, REPORT_FILES
 from gxsim.util.progress import SIMULATE, step
@@ -29,7 +29,7 @@ lazy from gxsim.commands.capacity.forecast.report.screen import forecast_answer
 lazy from gxsim.report.common.gaps import explain_gaps
 
 
-@with_loading(without=["scheduler_config"])
+@with_loading(without=["scheduler"])
 @with_view()
 @with_edits
 @with_output_folder(PAGE_HELP, (*REPORT_FILES, *PLAN_FILES))

@@ -5,11 +5,11 @@ from typing import Annotated
 
 import typer
 
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.loading import load_scenario, with_loading
 from gxsim.cli.common.output import MoreFiles, ScenarioName, echo
 from gxsim.cli.common.view import Format, View, with_view
+from gxsim.loader.load_options import LoadOptions
 lazy from gxsim.cli.common.answers import show_answer
 lazy from gxsim.commands.report.render import render
 lazy from gxsim.commands.traffic.graph.graph import graph as build_graph
@@ -20,7 +20,7 @@ lazy from gxsim.report.charts.picture_file import picture_bytes, write_picture
 lazy from gxsim.report.common.caveats import input_gaps
 
 
-@with_loading(without=["scheduler_config", "no_autoscaling"])
+@with_loading(without=["scheduler", "autoscaling"])
 @with_view(
     more_formats=("model", "dot", "svg"),
     formats_help="yaml and model print a Model to pass with -f; dot and svg draw the graph",

@@ -6,7 +6,6 @@ from typing import Annotated
 
 import typer
 
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.after import KEYS_HELP, SortBy
 from gxsim.cli.common.capacity import PAGE_HELP, Growth, show_capacity
 from gxsim.cli.common.edits import Edits, with_edits
@@ -15,6 +14,7 @@ from gxsim.cli.common.output import Files, Usage
 from gxsim.cli.common.output_paths import with_output_folder
 from gxsim.cli.common.targets import Objectives
 from gxsim.cli.common.view import View, with_view
+from gxsim.loader.load_options import LoadOptions
 from gxsim.util.output_folder import OutputFolder
 from gxsim.util.output_record import PLAN_FILES, REPORT_FILES
 from gxsim.util.progress import SIMULATE, step

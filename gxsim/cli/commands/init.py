@@ -5,17 +5,16 @@ from typing import Annotated
 
 import typer
 
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.loading import with_loading
 from gxsim.cli.common.output import MoreFiles
 from gxsim.errors import ScenarioError
+from gxsim.loader.load_options import LoadOptions
 lazy from gxsim.cli.common.answers import show_summary
-lazy from gxsim.commands.inputs.init.report.scaffold import init as write_starter
-lazy from gxsim.commands.inputs.init.report.scaffold import write_examples
+lazy from gxsim.commands.inputs.init.report.scaffold import write_examples, write_starter
 lazy from gxsim.commands.inputs.init.report.screen import examples_answer, starter_answer
 
 
-@with_loading(without=["no_autoscaling"])
+@with_loading(without=["autoscaling"])
 def init(
     filename: MoreFiles = None,
     examples: Annotated[
@@ -38,10 +37,4 @@ def init(
         return
     if examples or not filename:
         raise ScenarioError("", "pass either a cluster with -f, or --examples")
-    starter = write_starter(
-        filename,
-        out,
-        force=force,
-        **loading.keywords,
-    )
-    show_summary(starter_answer(starter))
+    show_summary(starter_answer(write_starter(filename, out, loading, force=force)))

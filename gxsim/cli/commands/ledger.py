@@ -5,11 +5,11 @@ from typing import Annotated
 
 import typer
 
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.loading import load_scenario, with_loading
 from gxsim.cli.common.output import MoreFiles, Runs, ScenarioName, echo
 from gxsim.cli.common.view import Format, View, with_view
+from gxsim.loader.load_options import LoadOptions
 from gxsim.util.progress import SIMULATE, step
 lazy from gxsim.cli.common.answers import show_answer
 lazy from gxsim.commands.report.render import render
@@ -17,7 +17,7 @@ lazy from gxsim.commands.traffic.ledger.ledger import ledger as simulate_ledger
 lazy from gxsim.report.sections.channel_grids import latency_caveats
 
 
-@with_loading(without=["scheduler_config"])
+@with_loading(without=["scheduler"])
 @with_view()
 @with_edits
 def ledger(

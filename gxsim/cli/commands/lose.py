@@ -5,7 +5,6 @@ from typing import Annotated
 
 import typer
 
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.advice import Advise, ConfirmedReplicas, with_confirmed_replicas
 from gxsim.cli.common.after import AfterOptions, By, SortBy
 from gxsim.cli.common.edits import Edits, with_edits
@@ -14,6 +13,7 @@ from gxsim.cli.common.output import FailOnVerdict, Files, Runs, echo
 from gxsim.cli.common.output_paths import with_output_folder
 from gxsim.cli.common.targets import MaxDowntime, Suites
 from gxsim.cli.common.view import View, with_view
+from gxsim.loader.load_options import LoadOptions
 from gxsim.util.output_folder import OutputFolder
 from gxsim.util.output_record import AFTER, FIX_FILES, REPORT_FILES
 from gxsim.util.progress import SIMULATE, announce_verdict, step

@@ -5,11 +5,11 @@ from typing import Annotated
 
 import typer
 
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.loading import with_loading
 from gxsim.cli.common.output import Files
 from gxsim.cli.common.view import View, with_view
+from gxsim.loader.load_options import LoadOptions
 lazy from gxsim.analysis.inputs.case import resolve_case
 lazy from gxsim.cli.common.answers import show_answer
 lazy from gxsim.commands.capacity.optimise.optimise import optimise as optimise_placement
@@ -17,7 +17,7 @@ lazy from gxsim.commands.capacity.optimise.report import optimise_answer, patche
 lazy from gxsim.util.atomic_write import write_file
 
 
-@with_loading(without=["no_autoscaling"])
+@with_loading(without=["autoscaling"])
 @with_view()
 @with_edits
 def optimise(

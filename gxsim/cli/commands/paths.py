@@ -5,12 +5,12 @@ from typing import Annotated
 
 import typer
 
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.loading import load_scenario, with_loading
 from gxsim.cli.common.output import MoreFiles, Runs, ScenarioName, echo
 from gxsim.cli.common.targets import Objectives
 from gxsim.cli.common.view import View, with_view
+from gxsim.loader.load_options import LoadOptions
 from gxsim.util.progress import SIMULATE, step
 lazy from gxsim.analysis.questions.latency.request_load import complete_before_load
 lazy from gxsim.cli.common.answers import preview_findings, show_answer
@@ -22,7 +22,7 @@ lazy from gxsim.report.common.model_file import model_file_lines
 ADVISE_HELP = "Also try local routing and check the fixes against every other failure and drain, or skip the fixes."
 
 
-@with_loading(without=["scheduler_config"])
+@with_loading(without=["scheduler"])
 @with_view(more_formats=("model",), formats_help="model prints the Model to edit and pass with -f")
 @with_edits
 def paths(

@@ -4,11 +4,11 @@ from typing import Annotated
 
 import typer
 
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.loading import with_loading
 from gxsim.cli.common.output import Files
 from gxsim.cli.common.view import View, with_view
+from gxsim.loader.load_options import LoadOptions
 lazy from gxsim.analysis.fit.placement.place import place as place_pods
 lazy from gxsim.analysis.inputs.case import resolve_case
 lazy from gxsim.cli.common.answers import show_answer

@@ -4,18 +4,18 @@ from typing import Annotated
 
 import typer
 
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.loading import load_scenario, with_loading
 from gxsim.cli.common.output import MoreFiles, ScenarioName
 from gxsim.cli.common.view import View, with_view
+from gxsim.loader.load_options import LoadOptions
 from gxsim.util.progress import SIMULATE, step
 lazy from gxsim.cli.common.answers import show_answer
 lazy from gxsim.commands.failures.quorum.quorum import quorum as check_quorum
 lazy from gxsim.commands.report.render import render
 
 
-@with_loading(without=["scheduler_config"])
+@with_loading(without=["scheduler"])
 @with_view()
 @with_edits
 def quorum(

@@ -5,11 +5,11 @@ from typing import Annotated
 
 import typer
 
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.loading import load_scenario, with_loading
 from gxsim.cli.common.output import MoreFiles, ScenarioName
 from gxsim.cli.common.view import View, with_view
+from gxsim.loader.load_options import LoadOptions
 lazy from gxsim.cli.common.answers import show_answer
 lazy from gxsim.commands.traffic.reach.reach import reach as ask
 lazy from gxsim.commands.traffic.reach.report import reach_answer
@@ -17,7 +17,7 @@ lazy from gxsim.commands.traffic.reach.report import reach_answer
 PARTY = "a workload, svc/NAME, a pod, node/NAME, an IP address, a CIDR or outside"
 
 
-@with_loading(without=["scheduler_config", "no_autoscaling"])
+@with_loading(without=["scheduler", "autoscaling"])
 @with_view()
 @with_edits
 def reach(

@@ -8,7 +8,6 @@ from typing import Annotated
 
 import typer
 
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.advice import Advise
 from gxsim.cli.common.after import AfterOptions, By, SortBy
 from gxsim.cli.common.edits import Edits, with_edits
@@ -17,6 +16,7 @@ from gxsim.cli.common.output import MoreFiles, Runs, ScenarioName, echo
 from gxsim.cli.common.output_paths import with_output_folder
 from gxsim.cli.common.view import View, with_view
 from gxsim.errors import ScenarioError
+from gxsim.loader.load_options import LoadOptions
 from gxsim.util.output_folder import OutputFolder
 from gxsim.util.output_record import AFTER, DATA_FILES, FIX_FILES, REPORT_FILES
 from gxsim.util.progress import SIMULATE, step
@@ -39,7 +39,7 @@ OUT_HELP += " If given, the folder also gets the plan with its patches, and the 
 REPLAY_HELP = "Follow the usage series in the input with HPAs and node autoscalers, and report cost and overload."
 
 
-@with_loading(without=["scheduler_config"])
+@with_loading(without=["scheduler"])
 @with_view()
 @with_edits
 @with_output_folder(OUT_HELP, DATA_FILES)

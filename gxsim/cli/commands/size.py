@@ -5,7 +5,6 @@ from typing import Annotated
 
 import typer
 
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.after import AfterOptions, By, SortBy
 from gxsim.cli.common.capacity import PAGE_HELP, Growth, show_capacity
 from gxsim.cli.common.edits import Edits, with_edits
@@ -14,11 +13,12 @@ from gxsim.cli.common.output import Files
 from gxsim.cli.common.output_paths import with_output_folder
 from gxsim.cli.common.targets import MaxDowntime, Suites
 from gxsim.cli.common.view import View, with_view
+from gxsim.loader.load_options import LoadOptions
 from gxsim.util.output_folder import OutputFolder
 from gxsim.util.output_record import AFTER, FIX_FILES, REPORT_FILES
 lazy from gxsim.cli.common.answers import preview_findings
 lazy from gxsim.commands.capacity.size.report.screen import size_answer
-lazy from gxsim.commands.capacity.size.size import size as find_size
+lazy from gxsim.commands.capacity.size.size import find_size
 lazy from gxsim.report.charts.picture_file import write_picture
 
 
@@ -86,11 +86,12 @@ def size(
     changes["grow"] = edits.given["grow"]  # the nodes are shared, so -n does not limit growth
     result = find_size(
         filename,
+        loading,
+        changes,
         shape or (),
         shapes_file=shapes,
         survive=survive or (),
         growth=growth or (),
-        **changes,
         usage=usage,
         max_replicas=max_replicas,
         new_nodes=new_nodes,
@@ -98,7 +99,6 @@ def size(
         resilience=resilience or plot is not None,
         suite=suite,
         max_downtime=max_downtime,
-        **loading.keywords,
     )
     preview_findings(result, view)
     if plot is not None:

@@ -9,7 +9,6 @@ from typing import Annotated
 
 import typer
 
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.advice import ConfirmedReplicas, with_confirmed_replicas
 from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.loading import with_loading
@@ -18,6 +17,7 @@ from gxsim.cli.common.output_paths import with_output_folder
 from gxsim.cli.common.targets import MaxDowntime, Suites
 from gxsim.cli.common.view import Format, View, with_view
 from gxsim.errors import ScenarioError
+from gxsim.loader.load_options import LoadOptions
 from gxsim.util.atomic_write import write_file
 from gxsim.util.output_folder import OutputFolder
 from gxsim.util.output_record import EXCEPTIONS, FIX_FILES, PAGE, PLAN, REPORT_FILES

@@ -6,13 +6,13 @@ from typing import Annotated
 
 import typer
 
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.loading import with_loading
 from gxsim.cli.common.output import MoreFiles, echo
 from gxsim.cli.common.output_paths import with_output_folder
 from gxsim.cli.common.view import View, with_view
 from gxsim.cli.common.workers import DaskAddress, WorkerCount
 from gxsim.errors import ScenarioError
+from gxsim.loader.load_options import LoadOptions
 from gxsim.util.output_folder import OutputFolder
 from gxsim.util.output_record import REPORT_FILES
 from gxsim.util.progress import LOAD, step
@@ -33,7 +33,7 @@ lazy from gxsim.report.page import files
 lazy from gxsim.report.page.files import list_inputs, summary
 
 
-@with_loading(without=["scheduler_config", "no_autoscaling"])
+@with_loading(without=["scheduler", "autoscaling"])
 @with_view(has_namespaces=False)
 @with_output_folder("Save the runs and the report here (default: out/NAME-sweep).", REPORT_FILES)
 def sweep(
@@ -71,7 +71,7 @@ def sweep(
         check_picture(plot)
     with step(LOAD):
         paths = [*filter(None, [study]), *(filename or ())]
-        plan = build_plan(paths, seed=seed, runs=runs, **loading.keywords)
+        plan = build_plan(paths, loading, seed=seed, runs=runs)
     if point is not None:
         _run_point(plan, point, out, view)
         return

@@ -5,9 +5,9 @@ from typing import Annotated
 
 import typer
 
-from gxsim.cli.common.loading import Scheduler
 from gxsim.cli.common.view import View, with_view
 from gxsim.errors import ScenarioError
+from gxsim.loader.load_options import SCHEDULER_HELP
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.units import listed
 lazy from gxsim.cli.common.answers import show_answer
@@ -27,7 +27,9 @@ def validate(
             help="Two snapshots from before and after a node failure or a drain, or recordings of real components.",
         ),
     ],
-    scheduler_config: Scheduler = None,
+    scheduler_config: Annotated[
+        Path | None, typer.Option("--scheduler-config", metavar="FILE", help=SCHEDULER_HELP)
+    ] = None,
     drained: Annotated[
         str,
         typer.Option(

@@ -2,7 +2,6 @@
 
 import typer
 
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.after import AFTER_HELP, AfterOptions, By, SortBy, write_changed_cluster
 from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.loading import with_loading
@@ -10,13 +9,14 @@ from gxsim.cli.common.output import FailOn, Files, echo
 from gxsim.cli.common.output_paths import with_output_folder
 from gxsim.cli.common.targets import MaxDowntime, Suites
 from gxsim.cli.common.view import View, with_view
+from gxsim.loader.load_options import LoadOptions
 from gxsim.util.output_folder import OutputFolder
 from gxsim.util.output_record import AFTER, PLAN_FILES
 from gxsim.util.progress import SIMULATE, step
 lazy from gxsim.cli.common.answers import preview_findings, show_answer
 lazy from gxsim.commands.changes.review.findings import check_fail_on
 lazy from gxsim.commands.changes.whatif.report.screen import whatif_answer
-lazy from gxsim.commands.changes.whatif.whatif import whatif as simulate_change
+lazy from gxsim.commands.changes.whatif.whatif import simulate_change
 
 
 @with_loading()
@@ -48,13 +48,7 @@ def whatif(
     check_fail_on(fail_on)
     changes = edits.changes(view.in_namespace)
     with step(SIMULATE, "the change"):
-        result = simulate_change(
-            filename,
-            suite=suite,
-            max_downtime=max_downtime,
-            **loading.keywords,
-            **changes,
-        )
+        result = simulate_change(filename, loading, changes, suite=suite, max_downtime=max_downtime)
         preview_findings(result, view, namespace=view.namespace)
         answer = whatif_answer(result, view.namespace)
     answer, snapshot = AfterOptions(by, sort_by, out).apply(answer, result, view)

@@ -8,8 +8,8 @@ from typing import Annotated, Any, NamedTuple
 
 import typer
 
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.view import Command, View, parameters_of, set_parameters, with_options
+from gxsim.loader.load_options import LoadOptions
 from gxsim.loader.render.options import MODEL_PREFIX, use_render_options
 from gxsim.util.shell_command import check_not_masked
 lazy from gxsim.analysis.base.change import Change

@@ -1,47 +1,43 @@
 """The options that say how a command loads its input."""
 
 from collections.abc import Callable, Sequence
+from inspect import Parameter
 from pathlib import Path
-from typing import Annotated
+from typing import Annotated, Any
 
 import typer
 
-from gxsim.analysis.inputs.load_options import LoadOptions
-from gxsim.cli.common.view import Command, parameters_of, with_options
+from gxsim.cli.common.view import Command, with_options
 from gxsim.errors import ScenarioError
+from gxsim.loader.load_options import DEFAULT_OPTIONS, LoadFlag, LoadOptions
 from gxsim.util.shell_command import check_not_masked
 lazy from gxsim.analysis.inputs.case import resolve_case
 lazy from gxsim.loader.case import Case
 lazy from gxsim.loader.scenario.kinds import CLUSTER, bundled_folder, find_scenario
 
-SHAPES_HELP = (
-    "Add nodes before any pod is placed: count=4,cpu=16,memory=64Gi, a machine type (m6i.xlarge,count=2) or a copy "
-    "(like=NODE). Other keys: gpu, pods, storage, volumes, zone, name, price (per hour). Repeatable."
-)
-VARIABLES_HELP = "Substitute ${NAME} in manifests, like envsubst. Repeatable."
-NO_AUTOSCALING_HELP = "Keep the cluster at its size: no node pool adds or replaces nodes."
-
-Scheduler = Annotated[
-    Path | None, typer.Option("--scheduler-config", metavar="FILE", help="Use this KubeSchedulerConfiguration.")
-]
-
-
-def _read_options(
-    node_shape: Annotated[list[str] | None, typer.Option("--node-shape", metavar="SHAPE", help=SHAPES_HELP)] = None,
-    scheduler_config: Scheduler = None,
-    set_var: Annotated[list[str] | None, typer.Option("--set-var", metavar="NAME=VALUE", help=VARIABLES_HELP)] = None,
-    strict: Annotated[bool, typer.Option("--strict", help="Fail on invalid objects instead of skipping them.")] = False,
-    no_autoscaling: Annotated[bool, typer.Option("--no-autoscaling", help=NO_AUTOSCALING_HELP)] = False,
-) -> LoadOptions:
-    """Declare the options, and turn their values into the record. Raises ScenarioError."""
-    variables = _parse_variables(set_var or ())
-    return LoadOptions(node_shape or (), scheduler_config, variables, strict=strict, autoscaling=not no_autoscaling)
-
 
 def with_loading(*, without: Sequence[str] = ()) -> Callable[[Command], Command]:
-    """Return a decorator that adds the loading options, *without* these. The command receives them as ``loading``."""
-    options = [option for name, option in parameters_of(_read_options).items() if name not in without]
+    """Return a decorator that adds the flags of ``LoadOptions``, *without* those of these fields.
+
+    The command receives the record as ``loading``.
+    """
+    options = [_declare(name, flag) for name, flag in LoadOptions.list_flags().items() if name not in without]
     return lambda command: with_options(command, options, "loading", _read_options)
+
+
+def _declare(name: str, flag: LoadFlag) -> Parameter:
+    kind: Any = bool if flag.kind is bool else flag.kind | None
+    annotation = Annotated[kind, typer.Option(flag.name, metavar=flag.metavar, help=flag.help)]
+    return Parameter(name, Parameter.KEYWORD_ONLY, default=False if kind is bool else None, annotation=annotation)
+
+
+def _read_options(**values: Any) -> LoadOptions:
+    """Turn the *values* of the flags into the record. Raises ScenarioError."""
+    given = {name: value for name, value in values.items() if value is not None and value is not False}
+    for name, value in given.items():
+        if value is True:
+            given[name] = not getattr(DEFAULT_OPTIONS, name)
+    return LoadOptions(**given | {"variables": _parse_variables(given.get("variables", ()))})
 
 
 def load_scenario(scenario: str, files: Sequence[Path] | None, loading: LoadOptions) -> Case:

@@ -7,9 +7,9 @@ from typing import Annotated, Any
 
 import typer
 
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli.common.edits import Edits
 from gxsim.cli.common.view import Command, parameters_of, set_parameters
+from gxsim.loader.load_options import LoadOptions
 from gxsim.loader.render.options import current_render_options, is_excluded
 from gxsim.util.atomic_write import check_output_file
 from gxsim.util.output_folder import OutputFolder
@@ -74,7 +74,7 @@ def _list_named_inputs(arguments: Mapping[str, Any]) -> Iterator[Path]:
     yield from current_render_options().values
     for name, value in arguments.items():
         if isinstance(value, LoadOptions):
-            value = value.scheduler
+            value = list(value.keywords.values())
         elif isinstance(value, Edits):
             name, value = "apply", value.given["apply"]
         for item in filter(None, value if isinstance(value, list) else [value]):

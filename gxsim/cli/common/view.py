@@ -9,7 +9,7 @@ from typing import Annotated, Any, NamedTuple
 
 import typer
 
-from gxsim.analysis.inputs.load_options import LoadOptions
+from gxsim.loader.load_options import LoadOptions
 from gxsim.loader.render.options import current_render_options, prefer_namespace
 from gxsim.report.text.name_lists import ALL_NAMES, NameLists, use_name_lists
 from gxsim.util.shell_command import command_words

@@ -1,4 +1,8 @@
-"""The user's rendering options, which apply to all input that is loaded within a context."""
+"""The user's rendering options, which apply to all input that is loaded within a context.
+
+They are a context, because the renderers read them far below ``load_case``. Any other option belongs in
+``LoadOptions``.
+"""
 
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager

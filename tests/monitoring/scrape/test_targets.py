@@ -7,6 +7,7 @@ import pytest
 from gxsim.analysis.base.runs.runner import RunSpec
 from gxsim.analysis.questions.scenario.monitored import simulate_for_monitoring
 from gxsim.loader.case import load_case
+from gxsim.loader.load_options import LoadOptions
 from gxsim.model.prometheus.prometheus import WorkloadName
 from gxsim.monitoring.alertmanager.connectivity import post_connectivity
 from gxsim.monitoring.config.monitoring_setup import monitoring_setup
@@ -21,7 +22,7 @@ RULES = "groups: [{name: own, rules: [{alert: Down, expr: 'up{job=\"kubelet\"} =
 
 def seen(*inputs):
     """The run of a healthy cluster, what its Prometheus has seen, and the reasons of all notes by their subjects."""
-    case = load_case(inputs, NODES)
+    case = load_case(inputs, LoadOptions(NODES))
     setup, run = monitoring_setup(case), simulate_for_monitoring(case, RunSpec(faults=(), horizon_s=60))
     (prometheus,) = setup.prometheuses
     (replica,) = scrape_run(run, prometheus)
@@ -176,5 +177,5 @@ def test_a_field_that_is_not_followed_is_noted(file_with, documents, subject):
 
 def test_the_rule_files_of_a_plain_configuration_are_among_the_digests(file_with):
     file_with(RULES, name="own.rules")
-    case = load_case(file_with("rule_files: ['*.rules']", name="prometheus.yml"), NODES)
+    case = load_case(file_with("rule_files: ['*.rules']", name="prometheus.yml"), LoadOptions(NODES))
     assert [Path(name).name for name in case.digests] == ["own.rules", "prometheus.yml"]

@@ -32,7 +32,6 @@ from gxsim.analysis.inputs.input_summary import (
     rejected_pods_table,
     summarise_input,
 )
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.errors import ScenarioError
 from gxsim.kube.controllers.volume.attach_detach import VolumeHolders
 from gxsim.kube.scheduler import Framework
@@ -41,6 +40,7 @@ from gxsim.kube.state.columns import ORIGIN_PLACEMENT, ORIGIN_SNAPSHOT
 from gxsim.kube.state.records import SCHEDULER
 from gxsim.loader.case import Case
 from gxsim.loader.files.fields import as_list
+from gxsim.loader.load_options import LoadOptions
 from gxsim.loader.nodes.node_shape import EXAMPLE
 from gxsim.loader.nodes.unknown_sizes import require_node_sizes
 from gxsim.model.base.notes import Action, Gap

@@ -31,7 +31,6 @@ from gxsim.analysis.inputs.gaps.assumed_cluster import (
 )
 from gxsim.analysis.inputs.gaps.external_controllers import workloads_on_nodes
 from gxsim.analysis.inputs.input_summary import SingleRun, get_summary
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.analysis.inputs.missing_kinds import add_missing_kind_notes
 from gxsim.analysis.questions.drain.blockers import (
     BEGIN_S,
@@ -79,6 +78,7 @@ from gxsim.errors import ScenarioError
 from gxsim.kube.state.selection import pods_on_nodes
 from gxsim.loader.case import Case
 from gxsim.loader.files.fields import as_list
+from gxsim.loader.load_options import LoadOptions
 from gxsim.model.base.table import Table
 from gxsim.simulation.dependencies.graph import Vertex
 from gxsim.simulation.dependencies.health import Health

@@ -32,7 +32,6 @@ from gxsim.analysis.inputs.case import Input, resolve_case, with_settled_hpas
 from gxsim.analysis.inputs.gaps.assumed_cluster import with_nodes_assumed
 from gxsim.analysis.inputs.gaps.external_controllers import workloads_on_nodes
 from gxsim.analysis.inputs.input_summary import SingleRun, get_summary
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.analysis.inputs.missing_kinds import add_missing_kind_notes
 from gxsim.analysis.questions.drain.blockers import OBSTACLES, Obstacle
 from gxsim.analysis.questions.drain.drained_pools import find_pool_name
@@ -73,6 +72,7 @@ from gxsim.kube.state.workloads import Jobs
 from gxsim.loader.case import Case
 from gxsim.loader.files.fields import as_list
 from gxsim.loader.files.size_limits import check_jobs
+from gxsim.loader.load_options import LoadOptions
 from gxsim.loader.nodes.node_shape import EXAMPLE
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.k8s.node import Node

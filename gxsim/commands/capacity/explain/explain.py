@@ -27,7 +27,6 @@ from gxsim.analysis.inputs.case import Input, resolve_case
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.inputs.gaps.gaps import workload_refs
 from gxsim.analysis.inputs.input_summary import InputSummary
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.analysis.inputs.missing_kinds import add_missing_kind_notes
 from gxsim.commands.capacity.explain.explain_failure import ExplainedFailure, explain_failure, is_podless_object
 from gxsim.commands.capacity.explain.fixes import advise_on_pod
@@ -37,6 +36,7 @@ from gxsim.kube.state import PENDING, READY, ClusterState, pod_workload_key, pod
 from gxsim.kube.state.node_pools import Launch, PoolActivity
 from gxsim.kube.state.records import CONTROLLERS, SCHEDULER
 from gxsim.loader.case import Case
+from gxsim.loader.load_options import LoadOptions
 from gxsim.loader.scenario.targets import find_node, find_pods, map_replica_sets
 from gxsim.model.base.notes import Action
 from gxsim.model.base.object_ref import ObjectRef

@@ -19,7 +19,6 @@ from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.inputs.gaps.growth_gaps import find_unmatched_growth_notes
 from gxsim.analysis.inputs.input_date import find_input_date
 from gxsim.analysis.inputs.input_summary import InputSummary
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.commands.capacity.forecast.capacity_forecast import forecast_capacity
 from gxsim.commands.capacity.forecast.dates import ForecastStart, parse_horizon, parse_start
 from gxsim.commands.capacity.forecast.fixes.advise import advise_on_forecast
@@ -34,6 +33,7 @@ from gxsim.loader.case import Case
 from gxsim.loader.files.fields import as_list
 from gxsim.loader.files.in_memory import expand_home
 from gxsim.loader.files.size_limits import check_forecast
+from gxsim.loader.load_options import LoadOptions
 from gxsim.loader.nodes.unknown_sizes import require_node_sizes
 from gxsim.model.base.notes import Action, GapReason
 from gxsim.model.k8s.cluster import Cluster

@@ -84,7 +84,6 @@ from gxsim.analysis.inputs.case import Input, Scheduler, resolve_case, with_sett
 from gxsim.analysis.inputs.gaps.gap_notes import find_scheduling_notes
 from gxsim.analysis.inputs.gaps.gaps import node_refs, workload_refs
 from gxsim.analysis.inputs.input_summary import missing_storage_class_notes
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.analysis.inputs.missing_kinds import add_missing_kind_notes
 from gxsim.commands.capacity.headroom.fits import HeadroomRow
 from gxsim.commands.capacity.headroom.pool_limits import count_at_pool_limits
@@ -126,6 +125,7 @@ from gxsim.loader.case import Case
 from gxsim.loader.cost_warnings import ADMITTED_POD_S, LONG_S, warn_of_cost
 from gxsim.loader.files.fields import as_list
 from gxsim.loader.files.in_memory import Document, File, OneOrMoreDocuments, accepts_in_memory
+from gxsim.loader.load_options import LoadOptions
 from gxsim.loader.nodes.typed_nodes import notes_on_types
 from gxsim.model.base.notes import ASSUMED, NO_EFFECT, Action, Note, NoteCode
 from gxsim.model.base.table import Table

@@ -38,7 +38,6 @@ from gxsim.analysis.inputs.case import Input, Scheduler, resolve_case
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.inputs.gaps.external_controllers import workloads_on_nodes
 from gxsim.analysis.inputs.input_summary import InputSummary
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.analysis.inputs.missing_kinds import add_missing_kind_notes
 from gxsim.commands.changes.advise.cost_changes import (
     CostTrials,
@@ -79,6 +78,7 @@ from gxsim.commands.changes.advise.trials import (
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.state.usage import UsageCoverage, usage_coverage
 from gxsim.loader.files.fields import as_list
+from gxsim.loader.load_options import LoadOptions
 from gxsim.loader.nodes.node_shape import EXAMPLE
 from gxsim.loader.nodes.prices import checked_price
 from gxsim.loader.nodes.unknown_sizes import require_node_sizes

@@ -21,12 +21,12 @@ from gxsim.analysis.inputs.case import Input, resolve_case
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.inputs.gaps.gaps import touches_of_run
 from gxsim.analysis.inputs.input_summary import InputSummary
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.analysis.questions.scenario.alert_runs import AlertRuns
 from gxsim.analysis.questions.scenario.expectations import evaluate_expectations
 from gxsim.analysis.questions.scenario.monitored import summarise_monitored_input
 from gxsim.commands.failures.alerts.result import AlertConcern, Alerting, judge_failure
 from gxsim.errors import Argument, ScenarioError
+from gxsim.loader.load_options import LoadOptions
 from gxsim.loader.nodes.node_shape import EXAMPLE
 from gxsim.model.base.input_limits import LIMIT_FACTOR, format_limit
 from gxsim.model.base.table import Table

@@ -20,7 +20,6 @@ from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.inputs.gaps.external_controllers import workloads_on_nodes
 from gxsim.analysis.inputs.gaps.pool_notes import add_notes_on_all_pools
 from gxsim.analysis.inputs.input_summary import InputSummary, summarise_input
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.commands.failures.availability.fault_tree.bounds import UnavailabilitySample
 from gxsim.commands.failures.availability.fault_tree.cut_sets import round_for_ranking
 from gxsim.commands.failures.availability.fault_tree.exact import ExactSolution, solve_each
@@ -63,6 +62,7 @@ from gxsim.commands.failures.availability.tables import (
 from gxsim.kube.state.records import ETCD
 from gxsim.loader.case import Case
 from gxsim.loader.files.fields import suggest_name
+from gxsim.loader.load_options import LoadOptions
 from gxsim.loader.scenario.targets import DOMAIN, ObjectTarget, list_targets
 from gxsim.model.base.notes import ASSUMED, NO_EFFECT, UNKNOWN, NoGap, Note
 from gxsim.model.base.table import Joined, Table
@@ -206,8 +206,6 @@ class Availability(CommandResult):
         return " and ".join(groups)
 
 
-@collector_paused()
-@step(SIMULATE, "availability")
 def availability(
     paths: Input,
     *,
@@ -267,7 +265,32 @@ def availability(
     ('product', 'exact', 99.8)
     """
     loading = LoadOptions(node_shapes, scheduler, variables, strict=strict, autoscaling=autoscaling)
-    case = apply_changes(resolve_case(paths, loading), changes, variables, strict=strict, namespace=namespace)
+    return estimate_availability(
+        paths,
+        loading,
+        changes,
+        seed=seed,
+        all_cut_sets=all_cut_sets,
+        namespace=namespace,
+        not_in_product=not_in_product,
+    )
+
+
+@collector_paused()
+@step(SIMULATE, "availability")
+def estimate_availability(
+    paths: Input,
+    loading: LoadOptions,
+    changes: Mapping[str, Any],
+    *,
+    seed: int | None,
+    all_cut_sets: bool,
+    namespace: str,
+    not_in_product: Collection[str] = (),
+) -> Availability:
+    """Answer ``availability``, which describes the arguments."""
+    case = resolve_case(paths, loading)
+    case = apply_changes(case, changes, loading.variables, strict=loading.strict, namespace=namespace)
     rates, seed = resolve_rates(case), case.scenario.seed if seed is None else seed
     structure = build_fault_tree(case, rates, namespace, not_in_product=not_in_product)
     options = [*_list_file_options(paths), *loading.words]

@@ -19,7 +19,6 @@ from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.inputs.gaps.assumed_cluster import has_assumed_nodes, with_nodes_assumed
 from gxsim.analysis.inputs.gaps.gaps import touches_of_node_failures
 from gxsim.analysis.inputs.input_summary import InputSummary, summarise_input
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.analysis.questions.scenario.quorum_tables import (
     FAILOVER,
     DetectedGroup,
@@ -35,6 +34,7 @@ from gxsim.kube.datastores.resolution import find_stores
 from gxsim.kube.state import ClusterState
 from gxsim.kube.state.timeline import Timeline
 from gxsim.loader.case import Case
+from gxsim.loader.load_options import LoadOptions
 from gxsim.model.base.model_options import ADD_GROUP
 from gxsim.model.base.notes import Action, GapReason
 from gxsim.model.spec.fault import FaultEffect

@@ -9,11 +9,11 @@ from gxsim.analysis.base.runs.parallel import use_workers
 from gxsim.analysis.base.runs.work_budget import WorkBudget
 from gxsim.analysis.failures.targets.suite import SuiteInput, resolve_suite
 from gxsim.analysis.inputs.case import Input, resolve_case
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.commands.failures.survive.assess import HORIZON_S, AssessOptions, assess, create_sweep
 from gxsim.commands.failures.survive.result import Survival
 from gxsim.commands.failures.survive.score_fixes import ScoreTables
 from gxsim.loader.files.fields import as_list
+from gxsim.loader.load_options import LoadOptions
 from gxsim.loader.snapshot.missing_nodes import MissingNodes
 
 

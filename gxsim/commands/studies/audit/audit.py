@@ -12,7 +12,6 @@ from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.fixes.edits.edits import Changes, list_changes
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.inputs.input_summary import InputSummary
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.analysis.questions.scenario.result import Result
 from gxsim.commands.changes.review.suite.detection import has_kind
 from gxsim.commands.studies.audit.assertions import parse_assertions
@@ -42,6 +41,7 @@ from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.files.fields import as_list, suggest_name
 from gxsim.loader.files.in_memory import File, OneOrMoreDocuments, accepts_in_memory
+from gxsim.loader.load_options import LoadOptions
 from gxsim.loader.scenario.kinds import CLUSTER, bundled_folder
 from gxsim.model.base.notes import ABOUT_SIMULATION, ASSUMED, NO_EFFECT, Note
 from gxsim.model.base.table import Table
@@ -126,7 +126,6 @@ class Audit(CommandResult):
         )
 
 
-@accepts_in_memory("paths", "claims", "record")
 def audit(
     paths: OneOrMoreDocuments = (),
     *,
@@ -179,9 +178,25 @@ def audit(
     >>> [(row["id"], row["verdict"]) for row in result.claims.rows()]
     [('web-replicas', 'holds'), ('cart-replicas', 'contradicted')]
     """
+    loading = LoadOptions(node_shapes, variables=variables, strict=strict)
+    return run_audit(paths, loading, changes, claims=claims, record=record, only=only, fail_on=fail_on)
+
+
+@accepts_in_memory("paths", "claims", "record")
+def run_audit(
+    paths: OneOrMoreDocuments,
+    loading: LoadOptions,
+    changes: Mapping[str, Any],
+    *,
+    claims: str | Path | Mapping[str, Any] | None,
+    record: OneOrMoreDocuments,
+    only: str | Sequence[str],
+    fail_on: str,
+) -> Audit:
+    """Answer ``audit``, which describes the arguments."""
     if fail_on not in FAIL_ON:
         raise ScenarioError(Argument("fail_on"), f"expected one of {', '.join(FAIL_ON)}, got {fail_on!r}")
-    given, loading = as_list(paths), LoadOptions(node_shapes, variables=variables, strict=strict)
+    given = as_list(paths)
     claims_file, inputs = _resolve_claims_and_inputs(given, cast(File | None, claims))
     is_replaced = bool(given) and not any(map(_find_claims_file, given))
     selected = _select_claims(claims_file.claims, as_list(only))

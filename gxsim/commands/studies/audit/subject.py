@@ -12,9 +12,9 @@ from gxsim.analysis.fit.placement.place import Placed, place_case
 from gxsim.analysis.fixes.edits.edits import Change
 from gxsim.analysis.fixes.edits.revisions import apply_changes
 from gxsim.analysis.inputs.case import resolve_case
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.loader.case import Case
 from gxsim.loader.files.reader import read_one
+from gxsim.loader.load_options import LoadOptions
 from gxsim.loader.scenario.bases import has_manifests, load_layers
 from gxsim.loader.scenario.kinds import bundled_name, find_scenario
 

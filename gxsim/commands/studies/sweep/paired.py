@@ -5,7 +5,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from statistics import variance
-from typing import NamedTuple, Unpack
+from typing import Any, NamedTuple, Unpack
 
 from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.base.runs.seeds import check_runs, start_extra_runs
@@ -14,7 +14,6 @@ from gxsim.analysis.fixes.edits.edits import Changes
 from gxsim.analysis.fixes.edits.revisions import apply_changes
 from gxsim.analysis.inputs.case import Input, Scheduler, resolve_case
 from gxsim.analysis.inputs.input_summary import InputSummary
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.analysis.questions.scenario.expectations import ONGOING_AT_END, observe
 from gxsim.analysis.questions.scenario.simulate import LazyRun
 from gxsim.commands.studies.sweep.exposure import (
@@ -45,6 +44,7 @@ from gxsim.loader.case import Case
 from gxsim.loader.files.cache import shared_load_cache
 from gxsim.loader.files.in_memory import accepts_in_memory
 from gxsim.loader.files.size_limits import check_schedules
+from gxsim.loader.load_options import LoadOptions
 from gxsim.model.base.notes import LEFT_OUT, Gap
 from gxsim.model.base.table import Table
 from gxsim.simulation.dependencies.graph import SERVICE
@@ -176,13 +176,20 @@ def paired(
     >>> [row["verdict"] for row in result.differences.rows() if row["object"] == "downtime(*)"]
     ['better']
     """
+    loading = LoadOptions(node_shapes, scheduler, variables, strict=strict, autoscaling=autoscaling)
+    return compare_scenarios(old, new, loading, changes, runs=runs, seed=seed)
+
+
+def compare_scenarios(
+    old: Input, new: Input, loading: LoadOptions, changes: Mapping[str, Any], *, runs: int, seed: int | None
+) -> Paired:
+    """Answer ``paired``, which describes the arguments."""
     check_runs(runs)
     if runs < 2:
         raise ScenarioError(Argument("runs"), "a confidence interval needs at least 2 runs; try 24")
-    loading = LoadOptions(node_shapes, scheduler, variables, strict=strict, autoscaling=autoscaling)
     with shared_load_cache():
         cases = [_require_scenario(resolve_case(side, loading)) for side in (old, new)]
-    cases[1] = apply_changes(cases[1], changes, variables, strict=strict)
+    cases[1] = apply_changes(cases[1], changes, loading.variables, strict=loading.strict)
     _reject_dropped_objects(*cases)
     horizons_s = cases[0].scenario.horizon_s, cases[1].scenario.horizon_s
     cases = [_with_horizon(case, max(horizons_s)) for case in cases]

@@ -34,6 +34,7 @@ from gxsim.loader.files.documents import Document
 from gxsim.loader.files.fields import as_list, read_fields
 from gxsim.loader.files.files import STDIN, stat_large_file
 from gxsim.loader.files.reader import read_documents
+from gxsim.loader.load_options import DEFAULT_OPTIONS, LoadOptions
 from gxsim.loader.reading import ParsedInput, read_paths, with_referenced_files
 from gxsim.loader.scenario.inputs import Input
 from gxsim.loader.scenario.kinds import API_VERSION, CLUSTER, attribute_errors_to, collect_header_errors
@@ -41,7 +42,7 @@ from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.spec.expectation import REQUIRED_DATA_PLANE
 from gxsim.model.spec.study import KIND, MAX_RUNS, Study
 from gxsim.util.memory_files import LIVE_FILE, find_memory_file
-from gxsim.util.shell_command import command_words, format_variables
+from gxsim.util.shell_command import command_words
 
 DEFAULT_MAX_RUNS_PER_POINT = 320  # default limit per point if a precision is set
 ASSUMED_FILE = "assumptions.yaml"
@@ -147,13 +148,7 @@ class StudyPlan:
 
 
 def build_plan(
-    paths: Sequence[Input],
-    *,
-    seed: int | None = None,
-    runs: int | None = None,
-    node_shapes: Sequence[str] = (),
-    variables: Mapping[str, str] | None = None,
-    strict: bool = False,
+    paths: Sequence[Input], loading: LoadOptions = DEFAULT_OPTIONS, *, seed: int | None = None, runs: int | None = None
 ) -> StudyPlan:
     """Build the plan for the Study among *paths*. Without one, vary the values that their Scenario assumes.
 
@@ -163,16 +158,15 @@ def build_plan(
         check_runs(runs)
     notes, not_varied = list[Note](), None
     document, paths = _find_study(paths, notes)
-    options = {"-f": paths, "--node-shape": node_shapes, "--set-var": format_variables(variables or {})}
-    command = command_words(["sweep", document.file if document else "", "--strict" if strict else ""], options)
+    options = {"-f": paths, **loading.flags}
+    command = command_words(["sweep", document.file if document else "", "--strict" if loading.strict else ""], options)
     loader = PointLoader(
         study_file=document.file if document else ASSUMED_FILE,
-        node_shapes=(*node_shapes,),
-        strict=strict,
+        loading=loading,
         data_planes=_required_data_planes(document) if document else (),
     )
     baseline = _load_baseline(
-        loader, _read_input(document, paths, variables), _fixed_settings(document) if document else ()
+        loader, _read_input(document, paths, loading.variables), _fixed_settings(document) if document else ()
     )
     baseline = replace(baseline, beginning=baseline.beginning.with_notes(notes))
     if document is None:

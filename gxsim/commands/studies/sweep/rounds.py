@@ -9,6 +9,7 @@ import time
 from collections import defaultdict
 from collections.abc import Sequence
 from contextlib import closing, suppress
+from dataclasses import replace
 from pathlib import Path
 
 from gxsim.analysis.base.runs.parallel import map_as_finished
@@ -162,7 +163,7 @@ class TaskFactory:
         plan, loader = self._plan, self._plan.given.loader
         digests = case.digests if case else reading.inputs.digests
         files = [digest for file, digest in digests.items() if Path(file).resolve() not in self._ignored_files]
-        options = sorted(reading.inputs.variables.items()), loader.node_shapes, loader.strict
+        options = sorted(reading.inputs.variables.items()), replace(loader.loading, variables=None).keywords
         configs = [
             document and document.value
             for document in (reading.scenario, reading.model, reading.placement, reading.scheduler)

@@ -15,6 +15,7 @@ from gxsim.commands.studies.sweep.store import RunStore
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.files.fields import as_list
 from gxsim.loader.files.in_memory import OneOrMoreDocuments, accepts_in_memory
+from gxsim.loader.load_options import LoadOptions
 from gxsim.util.progress import LOAD, step
 
 
@@ -95,9 +96,7 @@ def sweep(
         )
     paths = as_list(inputs)
     with step(LOAD):
-        plan = build_plan(
-            paths, seed=seed, runs=runs, node_shapes=as_list(node_shapes), variables=variables, strict=strict
-        )
+        plan = build_plan(paths, LoadOptions(node_shapes, variables=variables, strict=strict), seed=seed, runs=runs)
     return run_plan(plan, out=None if out is None else Path(out).expanduser(), resume=resume, jobs=jobs, dask=dask)
 
 

@@ -32,6 +32,8 @@ from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case, build_case, with_file_names
 from gxsim.loader.files.bundled_files import FileBundle, use_bundle
 from gxsim.loader.files.cache import shared_load_cache
+from gxsim.loader.files.fields import as_list
+from gxsim.loader.load_options import LoadOptions
 from gxsim.loader.reading import ParsedInput
 from gxsim.model.base.notes import ASSUMED, LEFT_OUT, Gap, GapReason, Note
 from gxsim.model.base.object_ref import ObjectRef
@@ -56,8 +58,7 @@ class PointLoader:
     """Builds the Case of a point. It carries the load options, and the contents of files that are read late."""
 
     study_file: str
-    node_shapes: tuple[str, ...] = ()
-    strict: bool = False
+    loading: LoadOptions
     data_planes: tuple[str, ...] = ()  # simulated in addition to those of the Scenario
     files: FileBundle = field(default_factory=dict)
     # those of the baseline, so that all points share their random draws
@@ -71,11 +72,12 @@ class PointLoader:
         changed = with_settings(
             reading, [setting for setting in settings if not setting.field.selects_cluster_files], self.study_file
         )
-        case = build_case(changed, [*self.node_shapes, *added_node_shapes(settings)], strict=self.strict)
+        node_shapes = [*as_list(self.loading.node_shapes), *added_node_shapes(settings)]
+        case = build_case(changed, replace(self.loading, node_shapes=node_shapes))
         data_planes = tuple(dict.fromkeys((*case.scenario.data_plane, *self.data_planes)))
         case = replace(case, scenario=replace(case.scenario, data_plane=data_planes))
         case = with_file_names(case, reading) if names_files else case
-        case = complete_case(case, reading.inputs.variables, strict=self.strict)
+        case = complete_case(case, reading.inputs.variables, strict=self.loading.strict)
         case.check_names(*case.scenario.data_plane)
         return replace(case, draw_keys=self.draw_keys)
 

@@ -15,7 +15,6 @@ from gxsim.analysis.base.fix_table import Fix, Label, tabulate_fixes
 from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.inputs.case import Input, resolve_case
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.analysis.inputs.rbac.accounts import known_accounts, workloads_by_account
 from gxsim.analysis.inputs.rbac.authorizer import (
     NAME,
@@ -31,6 +30,7 @@ from gxsim.loader.case import Case
 from gxsim.loader.files.fields import as_list, nearest_name, suggest_name
 from gxsim.loader.files.file_names import portable_source
 from gxsim.loader.files.problems import raise_if_left_out
+from gxsim.loader.load_options import LoadOptions
 from gxsim.loader.scenario.targets import ObjectTarget, match_one, matches_target
 from gxsim.model.base.notes import ASSUMED, LEFT_OUT, NO_EFFECT, NOT_MODELLED, UNKNOWN, NoGap, Note
 from gxsim.model.base.table import Joined, Row, Table, TableSchema

@@ -11,9 +11,9 @@ from gxsim.analysis.fit.placement.place import place_case
 from gxsim.analysis.inputs.case import Input, Scheduler, resolve_case
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.inputs.input_summary import InputSummary
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.files.fields import suggest_name
+from gxsim.loader.load_options import LoadOptions
 from gxsim.model.base.notes import Action
 from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.k8s.names import namespace_in

@@ -46,12 +46,12 @@ from gxsim.analysis.inputs.connectivity.open_ports import (
 from gxsim.analysis.inputs.connectivity.peers import OUTSIDE, ConnectionPeer, ConnectionPeers
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.analysis.inputs.input_summary import PENDING_PODS, REJECTED_PODS, InputSummary
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.commands.traffic.reach.fixes import find_fixes
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.netpol.connections import OpenPorts, PortSet
 from gxsim.kube.netpol.ranges import ALL_PORTS
 from gxsim.loader.files.fields import suggest_name
+from gxsim.loader.load_options import LoadOptions
 from gxsim.loader.source_locations import SourceLocations
 from gxsim.model.base.notes import ASSUMED, UNKNOWN, Action, NoGap, Note, missing_kind_note
 from gxsim.model.base.table import Row, Table, TableSchema

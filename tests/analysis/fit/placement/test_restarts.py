@@ -8,12 +8,12 @@ import pytest
 import gxsim
 from gxsim.analysis.fit.placement.place import place_case
 from gxsim.analysis.fit.placement.restart_tables import build_not_restartable_table
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.commands.changes.check.check import CheckResult, load_for_check
 from gxsim.commands.changes.check.rules.pod_security_rules import pod_security_findings, rejected_pod_findings
 from gxsim.commands.changes.check.rules.restart_rules import restart_findings
 from gxsim.commands.changes.review.base.inspection import Inspection
 from gxsim.loader.case import Case
+from gxsim.loader.load_options import LoadOptions
 from gxsim.model.base.table import Table
 from tests.support import builders
 from tests.support.builders import Object

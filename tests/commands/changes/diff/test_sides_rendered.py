@@ -8,12 +8,12 @@ import pytest
 from typer.testing import CliRunner
 
 from gxsim.analysis.inputs.case import resolve_case
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli import app
 from gxsim.commands.changes.diff.diff import diff
 from gxsim.commands.changes.review.source.sides import NamedSides
 from gxsim.commands.changes.review.suite.suite import load_case
 from gxsim.errors import ScenarioError
+from gxsim.loader.load_options import LoadOptions
 from gxsim.loader.render.placeholders import ABOUT_PLACEHOLDERS, required_values
 from gxsim.model.spec.suite import BenchCase
 from tests.support.builders import write_files

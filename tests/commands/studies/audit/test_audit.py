@@ -9,7 +9,6 @@ import yaml
 from typer.testing import CliRunner
 
 import gxsim
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.analysis.questions.scenario.simulate import simulate
 from gxsim.cli import app
 from gxsim.commands.studies.audit import registry
@@ -17,6 +16,7 @@ from gxsim.commands.studies.audit.measure import Measurement, MeasureSpec, not_m
 from gxsim.commands.studies.audit.quantities import BYTES, CORES, DURATION, NAMES, NUMBER, SHARE, TEXT, TRUTH
 from gxsim.commands.studies.audit.subject import AuditSubject
 from gxsim.loader.apply.storage_classes import assume_platform_classes
+from gxsim.loader.load_options import LoadOptions
 from tests.support.paths import ROOT
 
 EXAMPLE = ROOT / "docs" / "example"

@@ -4,10 +4,10 @@ import math
 
 import pytest
 
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.commands.studies.audit.judging import is_same_text
 from gxsim.commands.studies.audit.registry import MEASURES
 from gxsim.commands.studies.audit.subject import AuditSubject
+from gxsim.loader.load_options import LoadOptions
 
 WORKLOAD = """
 apiVersion: apps/v1

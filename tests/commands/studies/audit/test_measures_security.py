@@ -2,9 +2,9 @@
 
 import pytest
 
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.commands.studies.audit.registry import MEASURES
 from gxsim.commands.studies.audit.subject import AuditSubject
+from gxsim.loader.load_options import LoadOptions
 
 CLUSTER = """
 apiVersion: apps/v1

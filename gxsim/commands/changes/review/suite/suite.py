@@ -11,7 +11,6 @@ from gxsim.analysis.fit.placement.place import place_case
 from gxsim.analysis.fixes.edits.keep_placement import roll_out_change
 from gxsim.analysis.fixes.edits.revisions import Revision, apply_changes
 from gxsim.analysis.inputs.case import resolve_case
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.commands.changes.review.source.sides import load_rendered_case
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.apply.storage_classes import assume_platform_classes
@@ -20,6 +19,7 @@ from gxsim.loader.files.csv_tables import read_table
 from gxsim.loader.files.documents import Document
 from gxsim.loader.files.files import nearest_file
 from gxsim.loader.files.size_limits import check_growth
+from gxsim.loader.load_options import LoadOptions
 from gxsim.loader.render.chart_releases import ReleaseOptions, parse_release
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.node import HOSTNAME, Node

@@ -8,7 +8,6 @@ from pathlib import Path
 
 from gxsim.analysis.fit.placement.place import no_node_error, place_case
 from gxsim.analysis.inputs.case import resolve_case
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.commands.inputs.init.report.scaffold_files import (
     MODEL,
     SCENARIO,
@@ -26,6 +25,7 @@ from gxsim.loader.case import Case
 from gxsim.loader.files.fields import as_list
 from gxsim.loader.files.files import STDIN
 from gxsim.loader.files.in_memory import expand_home
+from gxsim.loader.load_options import LoadOptions
 from gxsim.loader.scenario.bases import ScenarioLayer, has_manifests, load_layers
 from gxsim.loader.scenario.inputs import SCHEDULER, InputDocuments, resolve_input_path
 from gxsim.loader.scenario.kinds import bundled_folder, bundled_name
@@ -111,9 +111,16 @@ def init(
     >>> starter.command
     ('gxsim', 'run', 'study/scenario.yaml')
     """
+    return write_starter(paths, out, LoadOptions(node_shapes, scheduler, variables, strict=strict), force=force)
+
+
+def write_starter(
+    paths: str | Path | Sequence[str | Path], out: str | Path, loading: LoadOptions, *, force: bool
+) -> Starter:
+    """Carry out ``init``, which describes the arguments."""
     if isinstance(paths, Case):
         raise ScenarioError("case", "a Scenario refers to its input by path; pass the files instead of a Case")
-    paths, out, scheduler = expand_home([paths, out, scheduler])
+    paths, out, scheduler = expand_home([paths, out, loading.scheduler])
     given, folder = [Path(resolve_input_path(path)) for path in as_list(paths)], Path(out)
     for path in (*given, *map(Path, filter(None, [scheduler]))):
         if str(path) == STDIN or (path.exists() and not (path.is_file() or path.is_dir())):
@@ -121,19 +128,19 @@ def init(
     check_folder(folder / SCHEMAS, folder)
     schemas = {folder / SCHEMAS / name: content for name, content in _stored_schemas().items()}
     _check_no_overwrite({folder / MODEL: None, folder / SCENARIO: None, **schemas}, force=force)
-    case = resolve_case(given, LoadOptions(node_shapes, scheduler, variables, strict=strict))
+    case = resolve_case(given, loading)
     if not case.objects:
         raise ScenarioError(" ".join(map(str, given)), "the input has no objects; pass a snapshot or manifests")
     if not case.cluster.nodes:
         raise no_node_error(case, " ".join(map(str, given)))
     placed = place_case(case)
-    inputs = InputDocuments(variables or {})
+    inputs = InputDocuments(loading.variables or {})
     inputs.add(given)
     targets = [folder / MODEL, folder / SCENARIO, *schemas]
     bases = [layer.document for layer in layers] if _is_base(layers := _layers(inputs)) else []
     input_files = {document.file for document in (*inputs.objects, *case.objects, *bases)}
     check_not_input(targets, input_files, "write to another folder")
-    options = LoadOptions(node_shapes, variables=variables).words  # the Scenario names the scheduler
+    options = replace(loading, scheduler=None).words  # the Scenario names the scheduler
     subjects = choose_scaffold_targets(placed.state)
     files = _named_files(given, inputs, scheduler, folder)
     dependencies = graph(case)

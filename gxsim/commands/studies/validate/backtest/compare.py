@@ -11,7 +11,6 @@ from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.inputs.case import Scheduler, resolve_case
 from gxsim.analysis.inputs.input_summary import InputSummary, summarise_input
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.analysis.inputs.missing_kinds import add_missing_kind_notes
 from gxsim.commands.studies.validate.backtest.node_changes import DRAINED, UNCORDONED, infer_node_changes
 from gxsim.commands.studies.validate.backtest.possible_nodes import PlacementVerdict, check_placements
@@ -39,6 +38,7 @@ from gxsim.commands.studies.validate.backtest.snapshot_pair import (
 )
 from gxsim.errors import ScenarioError
 from gxsim.kube.controllers.disruption.pdb import pdbs_for_pod
+from gxsim.loader.load_options import LoadOptions
 from gxsim.loader.scenario.inputs import InputDocuments
 from gxsim.model.base.notes import Action
 from gxsim.model.base.table import Row, Table, TableSchema

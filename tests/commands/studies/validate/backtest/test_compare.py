@@ -18,7 +18,6 @@ from typer.testing import CliRunner
 
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.inputs.case import resolve_case
-from gxsim.analysis.inputs.load_options import LoadOptions
 from gxsim.cli import app
 from gxsim.commands.inputs.snapshot.anonymise import anonymise_snapshot
 from gxsim.commands.report.render import render
@@ -34,6 +33,7 @@ from gxsim.commands.studies.validate.backtest.compare import (
 from gxsim.commands.studies.validate.backtest.predicted_pods import SEEDS, ChangeSimulator, PredictedPods
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
+from gxsim.loader.load_options import LoadOptions
 from gxsim.model.k8s.snapshot_header import SnapshotHeader
 from tests.support.answers import grid_rows
 from tests.support.builders import write_list
