@@ -69,15 +69,16 @@ def load_headline(load: LoadLimits, *, ignores_objective: bool = False, has_pend
         if situation == NOW or shortfall or (load.list_stops(situation) and not limit.factor):
             continue
         failure = f"a different {DOMAINS[situation]}" if load.list_stops(situation) else FAILURES[situation]
-        exception = f" ({describe_stopped(sorted(map(str, limit.stranded)))})" if limit.stranded else ""
+        outage = describe_stopped(sorted(map(str, limit.stranded))) if limit.stranded else describe_interrupted(limit)
+        exception = f" ({outage})" if outage else ""
         if not limit.factor:
             stopped = name_overloaded(limit) or "it"
             shortfall = f" With the worst {DOMAINS[situation]} down, {stopped} can serve no load."
         elif limit.factor < 1:
             shortfall = f" With {failure} down, only {limit.factor:.0%} of {load.reference} fits{exception}."
         elif situation == N_MINUS_1:
-            remark = " (without the Pending pods)" if has_pending else ""
-            carried += f", or {limit.factor:g} times with {failure} down{exception or remark}"
+            remark = " (without the Pending pods)" if has_pending and not limit.stranded else exception
+            carried += f", or {limit.factor:g} times with {failure} down{remark}"
     return f"{carried}.{shortfall}"
 
 
@@ -99,6 +100,15 @@ def _describe_carried(load: LoadLimits) -> str:
 def describe_stopped(workloads: Sequence[str]) -> str:
     """Say that a failure stops *workloads*. Several are only counted."""
     return f"{len(workloads)} workloads are down" if workloads[1:] else f"{workloads[0]} is down"
+
+
+def describe_interrupted(limit: LoadLimit) -> str:
+    """Say which workloads have no surviving pod after one of the failures of *limit*. The text is empty for none."""
+    workloads = sorted(map(str, limit.interrupted))
+    if not workloads:
+        return ""
+    subject = f"up to {len(workloads)} workloads are" if workloads[1:] else f"{workloads[0]} is"
+    return f"{subject} down until pods are replaced"
 
 
 def name_overloaded(limit: LoadLimit) -> str:

@@ -347,12 +347,9 @@ def _initial_state_rows(beginning: InputSummary) -> Iterator[tuple[str, str, str
         yield "Planned", listed(planned, len(planned)), "no workload yet (plannedServices in the Model)"
     yield from (("Denied", "connection", need.why) for need in beginning.refused_needs)
     yield from (("Split data", databases.service, databases.sentences) for databases in beginning.separate_databases)
-    if beginning.one_run is not None:
-        yield (
-            "Random",
-            f"seed {beginning.one_run.seed}",
-            Sentence("timings vary between runs; use ", Option("--runs", "24"), " for ranges"),
-        )
+    if run := beginning.one_run:
+        hint = Sentence("timings vary between runs; for ranges, add ", Option("--runs", "24"), f" to {run.command}")
+        yield "Random", f"seed {run.seed}", hint
 
 
 def with_brief_assumptions(beginning: InputSummary, assumed: Sequence[str]) -> InputSummary:

@@ -11,7 +11,7 @@ from gxsim.report.common.answer import Answer, Detail
 from gxsim.report.common.block import Block, Foot
 from gxsim.report.common.caveats import describe_input
 from gxsim.report.common.changed import describe_changes, list_plan_assumptions
-from gxsim.report.common.risk_list import MAX_BLOCKS, RiskList
+from gxsim.report.common.risk_list import MAX_BLOCKS, RiskList, build_block
 from gxsim.report.common.short_foot import MAX_FOOT_LINES, shorten_foot
 from gxsim.report.common.spelling import VERBOSE, WIDE, complete_block, complete_foot
 from gxsim.report.text.grid import Cell, Grid, Heading, Wrapping, row
@@ -55,10 +55,10 @@ def build_outline(
         risks, own_count = RiskList.of(answer.risks, None), len(answer.blocks)
     else:
         risks = RiskList.of(answer.risks, max_blocks - _count_reserved_blocks(answer, max_blocks))
-        own_count = max(max_blocks - len(risks.blocks), int(answer.verdict is Verdict.UNKNOWN))
+        own_count = max(max_blocks - len(risks.groups), int(answer.verdict is Verdict.UNKNOWN))
     if max_foot_lines is None:  # only risks are too many to print with -v
         own_count = len(answer.blocks)
-    blocks = [*(risk.block for risk in risks.blocks), *answer.blocks[:own_count]]
+    blocks = [*map(build_block, risks.groups), *answer.blocks[:own_count]]
     hidden = answer.blocks[own_count:]
     others = [risks.summarise_rest()]
     if max_full_blocks is None or not others[0].rows:

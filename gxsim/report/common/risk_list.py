@@ -5,10 +5,12 @@ Every output format shows the same blocks and rows, and only lays them out.
 
 from bisect import bisect
 from collections.abc import Hashable, Iterable, Iterator, Sequence
+from dataclasses import replace
 from typing import NamedTuple
 
 from gxsim.analysis.base.fix_table import Label
 from gxsim.analysis.failures.targets.tiers import MAX_BLOCKS, Tier, choose_leading
+from gxsim.report.common.block import Block
 from gxsim.report.common.risk import ERROR_LEVEL, MAX_TITLE_NAMES, Risk, choose_remark, split_risks
 from gxsim.report.text.formatting import time_range
 from gxsim.report.text.grid import Cell, Grid, Heading, Wrapping, drop_constant_columns, row
@@ -27,7 +29,7 @@ NAMED_TIERS = (Tier.NOW, Tier.MISSED, Tier.ERROR, Tier.FAILURE, Tier.WARNING)
 
 
 class RiskList(NamedTuple):
-    """The risks that get *blocks*, and the *rest*."""
+    """The risks that are shown in *blocks*, and the *rest*. Those with one subject and one fix share a block."""
 
     blocks: list[Risk]
     rest: list[Risk]
@@ -35,8 +37,13 @@ class RiskList(NamedTuple):
     @classmethod
     def of(cls, risks: Sequence[Risk], max_blocks: int | None = MAX_BLOCKS) -> RiskList:
         """Choose at most *max_blocks* for *risks*, which are ranked. None gives a block to all of them."""
-        blocks = list(risks) if max_blocks is None else _choose_blocks(risks, max_blocks)
+        blocks = list(risks) if max_blocks is None else _fill_blocks(risks, max_blocks)
         return cls(blocks, split_risks(risk for risk in risks if risk not in blocks))
+
+    @property
+    def groups(self) -> list[list[Risk]]:
+        """The risks of each numbered block."""
+        return _group_by_action(self.blocks)
 
     def summarise_rest(self) -> Grid:
         """Tabulate what else can happen in production, and to whom. Risks with the same outcome share a row."""
@@ -94,6 +101,45 @@ def risks_grid(risks: Sequence[Risk]) -> Grid:
         rows.append(row(risk.name, risk.level, harm, owners, risk.why, risk.breaks, advice, risk.place))
     columns = tuple(Heading(title, keep_if_constant=True) for title in titles)
     return drop_constant_columns(Grid(name=RISKS_GRID, title="Risks", columns=columns, rows=tuple(rows)))
+
+
+def _fill_blocks(risks: Sequence[Risk], max_blocks: int) -> list[Risk]:
+    """Choose the first of *risks*, and one more for each that shares the block of another."""
+    extra = 0
+    while True:
+        chosen = _choose_blocks(risks, max_blocks + extra)
+        if len(chosen) - len(_group_by_action(chosen)) <= extra:
+            return chosen
+        extra += 1
+
+
+def _group_by_action(risks: Iterable[Risk]) -> list[list[Risk]]:
+    """Group the *risks* that have the same subjects and the same fixes. Each group has the position of its first."""
+    groups: list[list[Risk]] = []
+    by_subjects: dict[Hashable, list[list[Risk]]] = {}
+    for risk in risks:
+        candidates = by_subjects.setdefault(tuple(risk.subjects), [])
+        if group := next((group for group in candidates if risk.fixes and risk.fixes == group[0].fixes), None):
+            group.append(risk)
+        else:
+            groups.append([risk])
+            candidates.append(groups[-1])
+    return groups
+
+
+def build_block(group: Sequence[Risk]) -> Block:
+    """Return the block of one of ``RiskList.groups``."""
+    lead, *others = group
+    if not others:
+        return lead.block
+    outcomes = dict.fromkeys(risk.outcome for risk in others if risk.outcome != lead.outcome)
+    return replace(
+        lead.block,
+        title=join_sentences([lead.title, *outcomes], "; "),
+        why=join_sentences(dict.fromkeys(risk.why for risk in group)),
+        breaks=join_sentences(dict.fromkeys(risk.breaks for risk in group)),
+        tone="bad" if any(risk.tone == "bad" for risk in group) else lead.tone,
+    )
 
 
 def _choose_blocks(risks: Sequence[Risk], max_blocks: int) -> list[Risk]:

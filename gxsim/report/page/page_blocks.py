@@ -9,6 +9,7 @@ from gxsim.report.common.answer import Answer
 from gxsim.report.common.block import Block
 from gxsim.report.common.outline import build_outline
 from gxsim.report.common.risk import Risk, split_risks
+from gxsim.report.common.risk_list import build_block
 from gxsim.report.page.namespaces import list_namespaces
 
 MAX_FIRST_STEPS = 3
@@ -47,14 +48,14 @@ def list_first_steps(blocks: Iterable[ListedBlock]) -> list[FirstStep]:
 def list_blocks(answer: Answer, model: Model) -> list[ListedBlock]:
     """List the blocks of the default screen, and then one for each of the other risks."""
 
-    def list_risk(risk: Risk, *, is_minor: bool) -> ListedBlock:
-        return ListedBlock(risk.block, list_risk_namespaces(model, [risk]), risk.subjects, is_minor)
+    def list_risks(group: Sequence[Risk], *, is_minor: bool) -> ListedBlock:
+        return ListedBlock(build_block(group), list_risk_namespaces(model, group), group[0].subjects, is_minor)
 
-    leading = build_outline(answer).risks.blocks
+    leading = build_outline(answer).risks
     return [
-        *(list_risk(risk, is_minor=False) for risk in leading),
+        *(list_risks(group, is_minor=False) for group in leading.groups),
         *map(ListedBlock, answer.blocks),
-        *(list_risk(risk, is_minor=True) for risk in answer.risks if risk not in leading),
+        *(list_risks([risk], is_minor=True) for risk in answer.risks if risk not in leading.blocks),
     ]
 
 

@@ -11,7 +11,7 @@ from gxsim.analysis.failures.targets.severe_harm import SevereHarm
 from gxsim.analysis.failures.targets.stakes import Urgency
 from gxsim.report.common.answer import Answer
 from gxsim.report.common.risk import rank_risks
-from gxsim.report.common.risk_list import MAX_BLOCKS, RiskList
+from gxsim.report.common.risk_list import MAX_BLOCKS, RiskList, build_block
 from gxsim.report.html import answer_html
 from gxsim.report.markdown import answer_markdown
 from gxsim.report.terminal import SCREEN_LINES, Screen, terminal_lines
@@ -49,6 +49,21 @@ def test_what_is_broken_now_leads_but_leaves_a_block_for_the_outages(max_blocks,
 def test_what_is_broken_now_takes_every_block_if_nothing_else_matters():
     broken = [risk(f"ops/broken{number}", urgency=Urgency.BROKEN_NOW) for number in range(6)]
     assert len(RiskList.of([*broken, risk("qa/web", STAGING)]).blocks) == MAX_BLOCKS
+
+
+@pytest.mark.parametrize(
+    ("fix", "titles"),
+    [
+        ("Add a pod.", ["ops/vault: blocks; down", "shop/db: blocks"]),
+        ("Add a node.", ["ops/vault: blocks", "ops/vault: down"]),
+    ],
+)
+def test_risks_with_one_subject_and_one_fix_share_a_block_and_free_another(fix, titles):
+    blockers = [risk(key, urgency=Urgency.BLOCKS_DRAIN, harm="blocks") for key in ("ops/vault", "shop/db")]
+    outage = risk("ops/vault", why="It lacks a quorum.", fixes=(Fix(Label.TO_DO, fix),))
+    blocks = [build_block(group) for group in RiskList.of([*blockers, outage], 2).groups]
+    assert [block.title for block in blocks] == titles
+    assert sum("It lacks a quorum." in block.why for block in blocks) == 1
 
 
 def test_tools_get_a_block_only_if_production_has_no_risk_or_they_have_an_error():

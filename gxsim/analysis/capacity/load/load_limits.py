@@ -47,7 +47,7 @@ from gxsim.analysis.fit.utilisation.meter import has_load
 from gxsim.analysis.fit.utilisation.table import Limit, Utilisation
 from gxsim.analysis.fixes.edits.load import LoadScope
 from gxsim.kube.demand.supply import NO_ROW
-from gxsim.kube.state import CPU, PENDING, ClusterState
+from gxsim.kube.state import CPU, NO_OWNER, PENDING, ClusterState, pod_top_owners
 from gxsim.loader.case import Case
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.spec.model import Model
@@ -279,13 +279,17 @@ class _FailureSearch:
     def _find_interrupted(self) -> Iterator[ObjectRef]:
         """Yield the workloads in the scope that have all their pods on the nodes of one failure."""
         placer, placement = self._placer, self._placer.place(1.0)
-        is_counted = (placement.nodes != PENDING) & ~placement.is_broken & (placement.cpu.rows != NO_ROW)
-        rows, nodes = placement.cpu.rows[is_counted], placement.nodes[is_counted]
+        meter, utilisation = placement.meter, placement.measure(placer.build_load(1.0))
+        workloads = (meter.find_workload(utilisation, row) for row in np.flatnonzero(placer.follows).tolist())
+        following = {workload.full_key for workload in workloads if workload}
+        owners = pod_top_owners(meter.state)
+        is_counted = (placement.nodes != PENDING) & ~placement.is_broken & (owners != NO_OWNER)
+        owners, nodes = owners[is_counted], placement.nodes[is_counted]
         for failure in self._failures:
             is_lost = np.isin(nodes, failure.nodes)
-            for row in np.setdiff1d(rows[is_lost], rows[~is_lost]).tolist():
-                if placer.follows[row]:
-                    yield _workload_ref(placer, row)
+            for owner in np.setdiff1d(owners[is_lost], owners[~is_lost]).tolist():
+                if (key := meter.state.owners[owner].workload.full_key) in following:
+                    yield ObjectRef(*key)
 
     def _probe_survivors(self, failure: Failure, index: int) -> _Probe:
         return _Probe(self._placer, self._placer.place(FACTORS[index]).without(failure.nodes), index)

@@ -16,7 +16,7 @@ from gxsim.analysis.failures.after.objects import (
     merge,
 )
 from gxsim.analysis.fit.outcomes import pending_reason
-from gxsim.analysis.inputs.input_summary import rejected_pods_table
+from gxsim.analysis.inputs.input_summary import find_rejections
 from gxsim.kube.controllers.common.names import CONTROLLER_LABELS, HASH_LABEL, revision_name
 from gxsim.kube.controllers.volume.attach_detach import AttachedVolumes
 from gxsim.kube.controllers.workloads.job_counts import replaces_only_failed
@@ -276,7 +276,7 @@ class WorkloadExporter:
         clusters = (state.cluster, *state.cluster.later_manifests.values())
         self._declared = {workload.full_key for cluster in clusters for workload in cluster.workloads}
         self._jobs = state.records.get_or_create(Jobs).statuses
-        self._rejections = {(row["kind"], row["workload"]): row["why"] for row in rejected_pods_table(state).rows()}
+        self._rejections = find_rejections(state)
         self._top_owners = pod_top_owners(state)
         is_up = np.array([*(not is_down(state, node) for node in range(len(state.nodes))), False])
         self._is_ready = state.pod_ready & (state.pod_node != PENDING) & is_up[state.pod_node]
@@ -357,7 +357,7 @@ class WorkloadExporter:
                 obj, "status", replicas=existing, updateRevision=revision_label(owner), currentRevision=current
             )
         conditions = [entry for entry in list_at(obj, "status", "conditions") if entry.get("type") != "ReplicaFailure"]
-        if (message := self._rejections.get((owner.kind, owner.key))) and count < owner.replicas:
+        if (message := self._rejections.get(row)) and count < owner.replicas:
             since = self._clock.format(self._clock.end_s)
             conditions.append(
                 build_condition("ReplicaFailure", True, since, reason="FailedCreate", message=str(message))

@@ -30,7 +30,12 @@ from gxsim.analysis.fixes.remediation.safety import (
     list_start_conditions,
     shared_volumes,
 )
-from gxsim.analysis.fixes.remediation.usable_nodes import find_usable_nodes, lacks_on_demand_node, list_untolerated_keys
+from gxsim.analysis.fixes.remediation.usable_nodes import (
+    find_usable_nodes,
+    lacks_on_demand_node,
+    list_untolerated_keys,
+    selects_one_zone,
+)
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
 from gxsim.kube.controllers.volume.ephemeral_claims import create_trial_pod
 from gxsim.kube.controllers.workloads.stateful_set import new_stateful_set_pod
@@ -331,6 +336,8 @@ def _propose_first_node(cause: Unschedulable, state: ClusterState, model: Model,
         is_stranded = any(set(volume_nodes(state, volume)).issubset(cause.failed) for volume in zonal_volumes)
         if is_stranded:
             return Proposal(Remedy.FAILED_VOLUME_ZONE, name)
+        if selects_one_zone(state, cause.template):
+            return Proposal(Remedy.ONE_ZONE, name)
         return Proposal(Remedy.FAILED_ZONE, name, hint=_point_to_tainted_node(cause, state, model))
     models = {row for row in models if not cause.failure.takes_down(state, new_node_like(state.nodes[row]))}
     if not models:

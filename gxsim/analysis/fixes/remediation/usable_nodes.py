@@ -8,7 +8,7 @@ from gxsim.kube.scheduler.plugins.taint_toleration import first_untolerated
 from gxsim.kube.state import ClusterState
 from gxsim.loader.nodes.cloned_nodes import is_pool_taint
 from gxsim.model.k8s.cluster import Cluster
-from gxsim.model.k8s.node import HOSTNAME, Node
+from gxsim.model.k8s.node import HOSTNAME, ZONE_LABELS, Node, zone_of
 from gxsim.model.k8s.node_pool import SPOT_LABELS, is_spot
 from gxsim.model.k8s.pod import PodTemplate
 
@@ -56,3 +56,16 @@ def lacks_on_demand_node(state: ClusterState, template: PodTemplate) -> bool:
     nodes = [state.nodes[row] for row in find_usable_nodes(state, template)]
     on_demand = [replace(node, labels={k: v for k, v in node.labels.items() if k not in SPOT_LABELS}) for node in nodes]
     return all(map(is_spot, nodes)) and bool(allowed_nodes(template, on_demand))
+
+
+def selects_one_zone(state: ClusterState, template: PodTemplate) -> bool:
+    """Return True if *template* would select none of its nodes if they were in another zone."""
+    nodes = [state.nodes[row] for row in find_usable_nodes(state, template)]
+    zones = {"a zone that no rule names"}
+    for term in template.node_affinity.terms if template.node_affinity else ():
+        zones.update(zone for rule in term.expressions if rule.key in ZONE_LABELS for zone in rule.values)
+    for zone in zones.difference(map(zone_of, nodes)):
+        labels = dict.fromkeys(ZONE_LABELS, zone)
+        if allowed_nodes(template, [replace(node, labels={**node.labels, **labels}) for node in nodes]):
+            return False
+    return True

@@ -6,15 +6,12 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from msgspec import structs
-
 from gxsim.analysis.base.fix_table import Fix, list_finding_fixes, select_fixes
 from gxsim.analysis.fit.placement.devices import build_device_table
 from gxsim.analysis.fit.placement.inventory import CLUSTER_TABLES
 from gxsim.analysis.fit.placement.job_fit import JobFit, describe_job_fit
 from gxsim.analysis.fit.placement.place import Placed, PlacedPodRow, PlacementProblem
 from gxsim.analysis.inputs.input_summary import REJECTED_PODS, RejectedPodsRow
-from gxsim.kube.state import NO_OWNER
 from gxsim.model.k8s.names import is_in_namespace, namespace_in
 from gxsim.model.k8s.node_names import shorten_node_names
 from gxsim.report.capacity.devices import describe_devices, device_grids
@@ -56,7 +53,7 @@ def place_answer(
         verdict=placed.verdict_in(namespace),
         headline=headline,
         blocks=list(_build_blocks(placed, pods, rejected, job_fits, list_finding_fixes(fixes))) if has_problems else (),
-        table=_workloads_grid(pods, _with_top_owners(placed, rejected), changed),
+        table=_workloads_grid(pods, rejected, changed),
         foot=Foot(findings=[*describe_devices(devices)], assumed=assumed, not_checked=not_checked),
         details=lambda: [
             _pods_grid(placed),
@@ -96,15 +93,6 @@ def _problems(
         yield f"{counted(unattached, 'pod')} cannot attach a volume that another node holds"
     if overfull := list(placed.overfull):
         yield f"{counted(len(overfull), 'node')} cannot fit the pods that the Placement assigns"
-
-
-def _with_top_owners(placed: Placed, rejected: Sequence[RejectedPodsRow]) -> list[RejectedPodsRow]:
-    """Name each ReplicaSet among the *rejected* workloads by its Deployment, as the rows of pods do."""
-    owners = placed.state.owners
-    parents = {(owner.kind, owner.key): owners[owner.parent].key for owner in owners if owner.parent != NO_OWNER}
-    return [
-        structs.replace(entry, workload=parents.get((entry.kind, entry.workload), entry.workload)) for entry in rejected
-    ]
 
 
 def _workloads_grid(pods: Sequence[PlacedPodRow], rejected: Sequence[RejectedPodsRow], changed: Container[str]) -> Grid:
@@ -157,7 +145,7 @@ def _build_blocks(
         )
     for fix in fixes:
         if entries := [entry for entry in rejected if entry.workload in fix.subjects]:
-            names = join_names([entry.workload for entry in _with_top_owners(placed, entries)], NAMES_WIDTH)
+            names = join_names([entry.workload for entry in entries], NAMES_WIDTH)
             yield Block(
                 title=f"{names}: {counted(sum(entry.missing for entry in entries), 'pod')} rejected by admission",
                 why=f"The API server answers: {describe_rejection(entries[0].why).rstrip('.')}.",

@@ -436,7 +436,7 @@ def _advise_on_verification(result: Sizing) -> Iterator[Fix]:
     elif verification.added:
         yield _to_do(SizeConcern.VERIFICATION, "Remove that cause before you follow this plan, or choose other nodes.")
     elif verification.names_with(Status.VIOLATED):
-        text = "Meet the target first; other nodes do not help. The command below tries fixes."
+        text = "Find the cause and its fix with the command below. Other nodes do not help."
         yield _to_do(SizeConcern.VERIFICATION, text, gxsim_command("survive"))
     if any(check.doubt is CheckDoubt.UNFOLLOWED_HPAS for check in verification.checks):
         text = Sentence("Add ", Option("--max-replicas"), " to keep capacity for every pod that HPAs can add.")

@@ -124,6 +124,26 @@ def test_a_pod_without_a_volume_gets_a_node_outside_the_failed_zone():
     assert unblocker.propose([Unavailability((0,), is_zonal=True)]).remedy is Remedy.FAILED_ZONE
 
 
+def in_zones(operator, *zones):
+    terms = [{"matchExpressions": [{"key": k8s.ZONE, "operator": operator, "values": list(zones)}]}]
+    required = {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": terms}}
+    return {"affinity": {"nodeAffinity": required}}
+
+
+@pytest.mark.parametrize(
+    ("pod_spec", "remedy"),
+    [
+        ({"nodeSelector": {k8s.ZONE: "x"}}, Remedy.ONE_ZONE),
+        (in_zones("In", "x"), Remedy.ONE_ZONE),
+        (in_zones("In", "x", "empty"), Remedy.FAILED_ZONE),
+        (in_zones("NotIn", "y", "z"), Remedy.FAILED_ZONE),
+    ],
+)
+def test_a_node_in_another_zone_is_proposed_only_if_the_pod_would_select_it(pod_spec, remedy):
+    unblocker = build_unblocker(*NODES, *k8s.running(k8s.deployment("shop/web", pod_spec=pod_spec), ["a"]))
+    assert unblocker.propose([Unavailability((0,), is_zonal=True)]).remedy is remedy
+
+
 def test_nodes_that_do_not_help_are_taken_back():
     """The old pod stays Terminating on the failed node, and keeps its replacement out of that zone."""
     web = app("web", "abc", pod_spec={"affinity": k8s.anti_affinity("web", k8s.ZONE)})

@@ -65,7 +65,7 @@ def test_rejected_pods_of_a_rollout_are_named_by_their_deployment(tmp_path):
     new = tmp_path / "new.json"
     new.write_text(json.dumps(constrained_deployment("api", 3, 1)))
     placed = gxsim.place(apply_changes(cluster(tmp_path, 2, QUOTA), {"apply": [str(new)]}))
-    assert list(placed.refused().columns["kind"]) == ["ReplicaSet"]
+    assert list(placed.refused().columns["kind"]) == ["Deployment"]
     assert [next(iter(row.values())) for row in grid_rows(render(placed).table)] == ["api", "api", "web"]
 
 

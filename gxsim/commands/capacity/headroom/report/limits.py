@@ -18,7 +18,14 @@ from gxsim.analysis.capacity.load.load_result import (
 from gxsim.commands.capacity.headroom.result import FirstLimit, Headroom
 from gxsim.kube.demand.containers import long_running_containers
 from gxsim.model.k8s.pod import Container
-from gxsim.report.capacity.load import DOMAINS, bottleneck_cells, describe_stopped, format_factor, name_overloaded
+from gxsim.report.capacity.load import (
+    DOMAINS,
+    bottleneck_cells,
+    describe_interrupted,
+    describe_stopped,
+    format_factor,
+    name_overloaded,
+)
 from gxsim.report.capacity.names import join_names, shared_namespace
 from gxsim.report.text.formatting import counted
 from gxsim.report.text.grid import Cell, Grid, Heading, Wrapping, row
@@ -144,7 +151,9 @@ def _describe_load(load: LoadLimits, situation: str) -> str:
     text = _factor_cell(FullAt(limit.factor, limit.is_lower_bound)).text
     if stopped := list_stopped_workloads(load, situation):
         text = f"{describe_stopped(stopped)}; {text} for the rest"
-    return f"{text} until pods are replaced" if limit.factor < 1 <= limit.sustained.factor else text
+    if limit.factor < 1 <= limit.sustained.factor:
+        return f"{text} until pods are replaced"
+    return f"{text}, but {describe_interrupted(limit)}" if limit.interrupted and not stopped else text
 
 
 def _describe_pods(result: Headroom, situation: str) -> str:

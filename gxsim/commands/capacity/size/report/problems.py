@@ -148,6 +148,10 @@ def _list_plan_problems(result: Sizing) -> Iterator[CapacityProblem]:
         why = ["The pods use more CPU than they request.", *_describe_other_harm(verification)]
         title, lead = "The plan: too little CPU for the usage", _describe_new_overloads(result, overloads)
         yield CapacityProblem(keys, Verdict.AT_RISK, title, join_sentences(why), lead)
+    elif not verification.added and (missed := verification.names_with(Status.VIOLATED)):
+        names, why = _name(missed), "The target is missed with or without this plan."
+        lead = f"The recovery target of {names} is missed already."
+        yield CapacityProblem(keys, verification.verdict, f"{names}: recovery target missed already", why, lead)
     elif problem := _describe_problem(verification):
         outcome = "is not known to be safe" if verification.verdict is Verdict.UNKNOWN else "is not safe"
         yield CapacityProblem(keys, verification.verdict, f"The plan: {outcome}", problem, problem)
@@ -365,8 +369,6 @@ def _describe_problem(verification: SavingVerification) -> str:
         return f"With this plan, {verification.added}."
     if error := verification.checks[-1].error:
         return f"The plan cannot be simulated: {error.rstrip('.')}."
-    if names := verification.names_with(Status.VIOLATED):
-        return f"The recovery target of {join_names(names, 36)} is missed already."
     if verification.doubtful:
         return f"The plan is not verified: {_describe_doubt(verification.doubtful[0])}."
     names = verification.names_with(Status.UNDECIDED)

@@ -279,7 +279,8 @@ def _lesser_finding(result: Survival) -> str:
     if ONE_NODE not in result.possible:
         return "Single node failures were not simulated."
     if inconclusive := result.inconclusive_nodes:
-        return f"No single point of failure found, but {inconclusive} of {nodes} nodes are inconclusive."
+        verb = plural(inconclusive, "is", "are")
+        return f"No single point of failure found, but {inconclusive} of {nodes} nodes {verb} inconclusive."
     scope = f" for {result.namespace}" if result.namespace else ""
     reservation = _reservation(result)
     return f"No node is a single point of failure{scope}{f', but {reservation}' if reservation else ''}."

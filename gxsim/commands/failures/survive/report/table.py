@@ -26,7 +26,7 @@ from gxsim.report.failures.applications import applications_grid, exceptions_gri
 from gxsim.report.failures.impacts import ShortNames, background_clause
 from gxsim.report.failures.overloads import overload_clause
 from gxsim.report.sections.node_pools import describe_pool_response
-from gxsim.report.text.formatting import approximate_duration, approximate_range, counted, listed, percent
+from gxsim.report.text.formatting import approximate_duration, approximate_range, counted, listed, percent, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, Wrapping, drop_constant_columns, row
 from gxsim.report.text.short_names import MAX_ROW_NAMES, list_whole_names
 from gxsim.report.text.table_drawing import draw_table
@@ -244,7 +244,7 @@ def _recovery_grid(result: Survival) -> Grid:
 
 
 def _list_blocking_causes(failure: SurvivalRow) -> str:
-    return ", ".join(f"{count} {format_cause(cause)}" for cause, count in failure.causes.counts) or "–"
+    return ", ".join(f"{format_cause(cause)} ({count})" for cause, count in failure.causes.counts) or "–"
 
 
 def _load_cell(share: float | None, tone: Tone, *, is_partial: bool = False) -> Cell:
@@ -273,7 +273,7 @@ def coverage_caveats(result: Survival) -> list[str]:
     if not parts:
         skipped = Sentence("Skipped node pairs, which could cause outages too.", HOW_TO_SIMULATE_MORE)
         return [skipped] if skips_pairs else []
-    rest = [f"{inconclusive} are inconclusive"] if inconclusive else []
+    rest = [f"{inconclusive} {plural(inconclusive, 'is', 'are')} inconclusive"] if inconclusive else []
     if estimated := result.count(ONE_NODE, EvaluationMethod.ESTIMATED):
         rest.insert(0, f"estimated the downtimes for {counted(estimated, 'node')}")
     others = "; ".join(rest) or "the rest were checked on the dependency graph"

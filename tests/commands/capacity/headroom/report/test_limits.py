@@ -111,6 +111,13 @@ def test_the_worst_objective_is_described(objectives, words):
         (1.0, {}, "worst node down", "1 times", ""),
         (0.5, {}, "worst node down", "50%", "bad"),
         (limit(0.5, recovered=limit(1.0)), {}, "worst node down", "50% until pods are replaced", "bad"),
+        (
+            limit(1.5, interrupted=frozenset({DATABASE})),
+            {},
+            "worst node down",
+            "1.5 times, but shop/db is down until pods are replaced",
+            "",
+        ),
         (0.0, {}, "worst node down", "shop/web can serve none; the rest is not checked", "bad"),
         (1.5, {"outages": [outage()]}, "a different node down", "1.5 times", ""),
         (LoadLimit(factor=0.0), {"outages": [outage()]}, "worst node down", "none", "bad"),
