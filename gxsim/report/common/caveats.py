@@ -348,7 +348,7 @@ def _initial_state_rows(beginning: InputSummary) -> Iterator[tuple[str, str, str
     yield from (("Denied", "connection", need.why) for need in beginning.refused_needs)
     yield from (("Split data", databases.service, databases.sentences) for databases in beginning.separate_databases)
     if run := beginning.one_run:
-        hint = Sentence("timings vary between runs; for ranges, add ", Option("--runs", "24"), f" to {run.command}")
+        hint = Sentence(f"timings vary between runs; for ranges, use {run.command} with ", Option("--runs", "24"))
         yield "Random", f"seed {run.seed}", hint
 
 

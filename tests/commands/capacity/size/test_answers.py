@@ -352,7 +352,7 @@ CASES = {
         AT_RISK,
         [to_do(Concern.STUCK_PODS), fix(ADDITION)],
     ),
-    "keep beside rejected pods": (KEEP | REJECTED, DEGRADED, [to_do("shop/web-7cb68b6c7d")]),
+    "keep beside rejected pods": (KEEP | REJECTED, DEGRADED, [to_do("shop/web")]),
     "add beside Pending control-plane pods": (
         ADD | {"control_plane_workloads": {"ops/cloud": True}},
         DEGRADED,

@@ -96,7 +96,7 @@ def test_an_area_is_named_after_its_label(kind, label, noun):
         ({"a": [CART]}, 6, ""),
         (PAIRS, 6, ""),
         ({"ab": []}, 6, "Simulated 1 of 6 pairs; the rest were checked"),
-        ({"ab": [], "cd": UNSURE}, 6, "Simulated 1 of 6 pairs; 1 are inconclusive"),
+        ({"ab": [], "cd": UNSURE}, 6, "Simulated 1 of 6 pairs; 1 is inconclusive"),
         ({"a": outcome(method=SCREENED)}, 1, "Simulated 3 of 4 nodes; the rest were checked on the dependency graph."),
     ],
 )
