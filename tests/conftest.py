@@ -13,6 +13,7 @@ import pytest
 import typer.main
 import typer.testing
 from hypothesis import HealthCheck, settings
+from hypothesis.internal import constants_ast
 
 from gxsim.util.gc_tuning import collector_paused, keep_freed_memory
 from tests.support import sampling
@@ -31,6 +32,10 @@ typer.testing._get_command = cache(typer.main.get_command)  # or each call build
 settings.register_profile("seeded", derandomize=True, deadline=None, suppress_health_check=[HealthCheck.too_slow])
 settings.register_profile("random", settings.get_profile("seeded"), derandomize=False, print_blob=True)
 settings.load_profile("seeded")
+# Hypothesis now and then draws a constant from the local source. To find them it parses all of gxsim, which takes a
+# third of the collection in a fresh clone. It has no setting for this.
+if sampling.ONE_IN > 1:
+    constants_ast._is_local_file = lambda _: False
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -151,6 +156,12 @@ def serve(kubectl: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iter
 def few_scheduling_orders(monkeypatch: pytest.MonkeyPatch) -> None:
     """Compare two scheduling orders where pods compete for capacity. For tests that are not about races."""
     monkeypatch.setattr("gxsim.analysis.base.runs.order_search.MAX_RUNS", 2)
+
+
+@pytest.fixture
+def findings_without_fixes(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Leave ``fix`` and ``fix_label`` in the table ``findings`` empty, because filling them tries every fix."""
+    monkeypatch.setattr("gxsim.commands.changes.review.findings.index_fixes", lambda _: {})
 
 
 @pytest.fixture

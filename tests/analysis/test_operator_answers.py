@@ -18,6 +18,8 @@ from tests.support.cases import operator_clusters as ops
 from tests.support.cases import remedy_clusters
 from tests.support.cases.operator_clusters import drain, load
 
+pytestmark = pytest.mark.usefixtures("findings_without_fixes")
+
 SHARED = [
     *ops.longhorn(),
     ops.share_manager("pv-files", "a"),

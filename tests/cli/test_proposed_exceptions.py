@@ -35,6 +35,11 @@ def run(*words):
     return result
 
 
+def run_gate(*words):
+    """Run a command for its exit code. With -q, it searches for no fixes."""
+    return run(*words, "-q")
+
+
 def adopt(command, *options):
     """Write the plan, and return the same command with its patches and exceptions."""
     words = [*COMMANDS[command], *options]
@@ -45,14 +50,14 @@ def adopt(command, *options):
 
 
 def assert_passes(words):
-    result = run(*words, "--fail-on", "warning")
+    result = run_gate(*words, "--fail-on", "warning")
     assert result.exit_code == 0, result.output
 
 
 def assert_fails_on_a_new_outage(words, namespace):
     added = b.write_yaml("added.yaml", [b.deployment(f"{namespace}/added", 1), b.service(f"{namespace}/added")])
     strictness = ["--fail-on", "warning"] if words[0] == "check" else []  # for check, one replica is no error
-    assert run(*words, "--apply", added, *strictness).exit_code == 1
+    assert run_gate(*words, "--apply", added, *strictness).exit_code == 1
 
 
 @pytest.mark.parametrize("command", COMMANDS)
@@ -95,7 +100,7 @@ def test_a_longer_outage_fails_again(command, annotations):
     words = adopt(command, "-f", write_singleton(30, annotations=annotations))
     assert_passes(words)
     write_singleton(900, annotations=annotations)
-    assert run(*words, *(["--fail-on", "warning"] if command == "check" else [])).exit_code == 1
+    assert run_gate(*words, *(["--fail-on", "warning"] if command == "check" else [])).exit_code == 1
 
 
 def test_check_accepts_errors_first_and_keeps_the_rest_of_the_folder():
@@ -112,7 +117,7 @@ def test_check_accepts_errors_first_and_keeps_the_rest_of_the_folder():
     ]
     inputs = "-f", write_singleton(30), "-f", b.write_yaml("backup.yaml", [admin, *backup])
     patch = b.write_text("plan/values/kept.yaml", "# Suggested by gxsim.")
-    assert run("check", *inputs).exit_code == 1
+    assert run_gate("check", *inputs).exit_code == 1
     assert_passes(adopt("check", *inputs))
     entries = yaml.safe_load(Path("accepted.yaml").read_text())["spec"]["exceptions"]
     assert (entries[0]["object"], entries[-1]["object"], patch.exists()) == ("tools/backup", "shop/cron", True)

@@ -22,6 +22,8 @@ from gxsim.errors import ScenarioError
 from tests.support import builders
 from tests.support.cases.objectives import exception, shop, suite, web
 
+pytestmark = pytest.mark.usefixtures("findings_without_fixes")
+
 EXAMPLE = Path(gxsim.__file__).parents[1] / "docs" / "example-traces"
 
 

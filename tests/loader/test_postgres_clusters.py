@@ -8,6 +8,8 @@ from gxsim.errors import ScenarioError
 from tests.support import builders as b
 from tests.support.cases.operator_clusters import NODES, downtimes_s, load, local_volume, mount
 
+pytestmark = pytest.mark.usefixtures("findings_without_fixes")
+
 GROUP = {"cnpg.io/cluster": "main", "cnpg.io/podRole": "instance"}
 OWNER = {"apiVersion": "postgresql.cnpg.io/v1", "kind": "Cluster", "name": "main", "uid": "1", "controller": True}
 UNSPREAD = {"enablePodAntiAffinity": False}

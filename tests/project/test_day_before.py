@@ -20,6 +20,8 @@ from tests.support.cases.admission import no_claim, quota_of_pods, recording
 from tests.support.cases.security import SNAPSHOT
 from tests.support.small_runs import Object, app, node, write
 
+pytestmark = pytest.mark.usefixtures("findings_without_fixes")
+
 QUESTIONS = yaml.safe_load((bundled_folder() / BEFORE_FOLDER / "questions.yaml").read_text())
 GB = 10**9
 

@@ -19,7 +19,7 @@ from tests.support.cases.web_app import played
 from tests.support.messages import Like
 from tests.support.paths import TESTS
 
-pytestmark = pytest.mark.every_case
+pytestmark = [pytest.mark.every_case, pytest.mark.usefixtures("findings_without_fixes")]
 
 RECORDING = json.loads(gzip.decompress((TESTS / "truth/admission/pod_security.json.gz").read_bytes()))
 ENFORCE = "pod-security.kubernetes.io/enforce"

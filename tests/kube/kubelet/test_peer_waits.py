@@ -12,6 +12,8 @@ from tests.support import small_runs
 from tests.support.answers import risks
 from tests.support.cases import datastores as d
 
+pytestmark = pytest.mark.usefixtures("findings_without_fixes")
+
 ETCD_MEMBERS = ",".join(f"db-{n}=http://db-{n}.db:2380" for n in range(3))
 ONCE = "[ -f /tmp/.es_start_file ] || curl -f localhost:9200/_cluster/health && touch /tmp/.es_start_file"
 SIDECAR_PROBE = {"httpGet": {"path": "/ready", "port": 80}}

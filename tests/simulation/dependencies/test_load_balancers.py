@@ -22,6 +22,8 @@ from gxsim.simulation.reasons import ReasonCode
 from tests.support import builders as b
 from tests.support.cases.startup import app
 
+pytestmark = pytest.mark.usefixtures("findings_without_fixes")
+
 NODES = [
     b.node("edge", labels={"role": "edge"}),
     b.node("excluded", labels={EXCLUDE_FROM_LOAD_BALANCERS: ""}),

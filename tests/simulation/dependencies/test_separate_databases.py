@@ -12,6 +12,8 @@ from tests.support.answers import screen
 from tests.support.cases.shop import DATABASE_CLUSTER, IMAGE, SELECTOR, cluster, files, findings, own
 from tests.support.messages import Like
 
+pytestmark = pytest.mark.usefixtures("findings_without_fixes")
+
 ONE_POD = "selector: {statefulset.kubernetes.io/pod-name: db-0}"
 
 

@@ -18,6 +18,8 @@ from tests.support.cases.startup import NODES, app, cni, dns, linkerd, node_port
 from tests.support.injection import namespace
 from tests.support.outages import outage_reasons
 
+pytestmark = pytest.mark.usefixtures("findings_without_fixes")
+
 HOOK = app("policy/hook", ["n1", "n2"])
 MESHED = namespace("shop", annotations={"linkerd.io/inject": "enabled"})
 SELF_HOSTED = "localhost:31999/registry:2"

@@ -18,6 +18,8 @@ from tests.support.builders import dump_yaml
 from tests.support.messages import Like
 from tests.support.small_runs import Object
 
+pytestmark = pytest.mark.usefixtures("findings_without_fixes")
+
 NODES = [small_runs.node(name) for name in "abc"]
 FOR_TEN_MINUTES = {"kind": "Operation", "action": "apply", "at": "5m", "duration": "10m"}
 FOR_TEN_MINUTES |= {"parameters": {"file": "policies.yaml"}}  # type: ignore[dict-item]

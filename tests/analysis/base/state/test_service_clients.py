@@ -7,6 +7,8 @@ from gxsim.analysis.inputs.case import resolve_case
 from gxsim.commands.changes.check.check import check
 from tests.support import builders as b
 
+pytestmark = pytest.mark.usefixtures("findings_without_fixes")
+
 NODES = [b.node("n0", cpu="2"), b.node("n1", cpu="8")]
 LEFTOVER = b.service("shop/orders-api")  # One character away from the workload that has replaced its own.
 ORDERS = [*b.running(b.deployment("shop/ordersapi"), ["n0", "n1"]), b.service("shop/ordersapi")]

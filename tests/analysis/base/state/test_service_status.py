@@ -10,6 +10,8 @@ from gxsim.commands.failures.availability.structure import build_fault_tree
 from tests.support import builders as b
 from tests.support.paths import SHARED
 
+pytestmark = pytest.mark.usefixtures("findings_without_fixes")
+
 SERVING, DOWN, UNUSED, UNKNOWN, PLANNED = ServiceStatus
 FLAGS = b.service("shop/flags")
 ROUTE = b.resource(

@@ -19,6 +19,8 @@ from tests.support import builders as b
 from tests.support.answers import screen
 from tests.support.cases.connection_errors import NODES, as_input, chain, needs, tier, users_model
 
+pytestmark = pytest.mark.usefixtures("findings_without_fixes")
+
 DETECTION_S = 55  # at its slowest, with the default grace period of 50 s
 ACCEPTED = {"object": "shop/web", "rule": "node-loss", "reason": "clients retry", "lastDay": "2099-01-01"}
 

@@ -14,6 +14,8 @@ from tests.support import builders
 from tests.support.answers import screen
 from tests.support.small_runs import app, node
 
+pytestmark = pytest.mark.usefixtures("findings_without_fixes")
+
 HOUR_S = 3600.0
 DB = {"namespace": "default", "workload": "db", "source": "test"}
 DUMP = DB | {"name": "dump", "every": "6h", "keep": 4, "restore": ["5m", "10m"]}

@@ -17,6 +17,8 @@ from tests.support.answers import screen
 from tests.support.cases.derived_effects import DERIVED_CASES
 from tests.support.cases.effects import COMMANDS, EFFECT_CASES, NODES, apart, app
 
+pytestmark = pytest.mark.usefixtures("findings_without_fixes")
+
 DETECTED = [effect for effect in Effect if effect.kind.detector]
 JUDGED = [effect for effect in Effect if effect.kind.counts_as is not Meaning.NONE]
 CASES = EFFECT_CASES | DERIVED_CASES

@@ -14,6 +14,8 @@ from tests.support import builders
 from tests.support.answers import screen
 from tests.support.sampling import examples
 
+pytestmark = pytest.mark.usefixtures("findings_without_fixes")
+
 ETCD, ZOOKEEPER = "quay.io/coreos/etcd:v3.5.0", "zookeeper:3.9"
 
 

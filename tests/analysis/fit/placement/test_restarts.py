@@ -40,6 +40,8 @@ from tests.support.cases.admission import (
 )
 from tests.support.cases.security import SNAPSHOT
 
+pytestmark = pytest.mark.usefixtures("findings_without_fixes")
+
 
 def baseline(items: list[Object]) -> list[Object]:
     one(items, "Namespace", "monitoring")["metadata"]["labels"]["pod-security.kubernetes.io/enforce"] = "baseline"

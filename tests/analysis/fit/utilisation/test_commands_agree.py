@@ -14,6 +14,8 @@ from gxsim.model.base.notes import GapReason
 from tests.support import builders as b
 from tests.support.cases.loads import DESCRIPTIONS, cluster, describe, service, traffic
 
+pytestmark = pytest.mark.usefixtures("findings_without_fixes")
+
 
 def changed(objects, **changes):
     return apply_changes(gxsim.load(objects), changes)

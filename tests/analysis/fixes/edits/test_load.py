@@ -11,6 +11,8 @@ from gxsim.model.base.notes import GapReason
 from tests.support.builders import hpa, live, owner_reference
 from tests.support.cases.load import cpu_hpa, load_cluster, web
 
+pytestmark = pytest.mark.usefixtures("findings_without_fixes")
+
 OPERATED = {"ownerReferences": [owner_reference("Cluster", "main", "1") | {"apiVersion": "example.com/v1"}]}
 RECREATE = {"type": "Recreate"}
 

@@ -20,6 +20,8 @@ from tests.support.cases.shop import budget as drain_pdb
 from tests.support.manifest_sets import OTHER_PEOPLES, THIRD_PARTY, VARIABLES
 from tests.support.paths import TESTS
 
+pytestmark = pytest.mark.usefixtures("findings_without_fixes")
+
 RULES = ("single-point", "quota", "drain")
 TRANSCRIPT = TESTS / "testdata" / "check_outages.txt"
 NODES = [node(name) for name in "abc"]

@@ -11,6 +11,8 @@ from gxsim.commands.changes.diff.result import DiffResult
 from tests.support.cases.downtime import cluster, files
 from tests.support.small_runs import Object
 
+pytestmark = pytest.mark.usefixtures("findings_without_fixes")
+
 LOCAL = [{"image": "web"}]
 
 

@@ -8,6 +8,8 @@ import gxsim
 from gxsim.analysis.base.verdict import Verdict
 from tests.support import builders as b
 
+pytestmark = pytest.mark.usefixtures("findings_without_fixes")
+
 NODES = [b.node("small", cpu="2"), b.node("large", cpu="4")]
 SHAPES = ["name=small,cpu=2,memory=8Gi", "name=large,cpu=4,memory=8Gi"]
 

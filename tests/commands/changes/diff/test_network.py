@@ -27,6 +27,8 @@ from tests.support.cases.network_policies import (
     written,
 )
 
+pytestmark = pytest.mark.usefixtures("findings_without_fixes")
+
 DENY = policy("default-deny", ingress=[])
 INGRESS = {
     "apiVersion": "networking.k8s.io/v1",

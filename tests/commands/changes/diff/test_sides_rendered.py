@@ -22,6 +22,7 @@ from tests.support.cases.diffs import CHART, NODES, PROBE, WEB, begin, cause, gi
 pytestmark = [
     pytest.mark.usefixtures("workdir"),
     pytest.mark.skipif(not shutil.which("git"), reason="git is not installed"),
+    pytest.mark.usefixtures("findings_without_fixes"),
 ]
 OVERLAY = "resources: [../../base]\nreplicas:\n- name: web\n  count: 2\n"
 KUSTOMIZED = {

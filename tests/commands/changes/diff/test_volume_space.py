@@ -7,6 +7,8 @@ from gxsim.analysis.base.verdict import Verdict
 from tests.support import builders as b
 from tests.support.cases.operator_clusters import LONGHORN, longhorn_node, longhorn_replicas, longhorn_setting
 
+pytestmark = pytest.mark.usefixtures("findings_without_fixes")
+
 CLASS = b.storage_class("longhorn", LONGHORN, volumeBindingMode="Immediate", allowVolumeExpansion=True)
 DISKS = [longhorn_node("a", 500, 100), longhorn_node("b", 300), longhorn_node("c", 200)]
 

@@ -12,6 +12,8 @@ from gxsim.commands.studies.bench.report.bench import metric_title
 from gxsim.commands.studies.bench.report.metric_files import format_openmetrics
 from tests.support.builders import deployment, document, node, write_yaml
 
+pytestmark = pytest.mark.usefixtures("findings_without_fixes")
+
 GROUP = "eks.amazonaws.com/nodegroup"
 DB_TAINT = [{"key": "db", "effect": "NoSchedule"}]
 

@@ -30,6 +30,8 @@ from tests.support.cases.security import (
 )
 from tests.support.check_rules import check_with
 
+pytestmark = pytest.mark.usefixtures("findings_without_fixes")
+
 # shop/web is to be judged; ops/admin is cluster-admin. Both namespaces enforce baseline.
 BASE = [
     *(namespace(name, "baseline") for name in ("shop", "ops")),

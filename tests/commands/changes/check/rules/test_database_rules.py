@@ -7,6 +7,8 @@ from tests.support import builders as b
 from tests.support.builders import dump_yaml
 from tests.support.cases.shop import cluster, findings, own
 
+pytestmark = pytest.mark.usefixtures("findings_without_fixes")
+
 KINDS = ("StatefulSet", "Deployment", "Pod")
 
 

@@ -8,6 +8,8 @@ import gxsim
 from tests.support.builders import dump_yaml
 from tests.support.cases.shop import node, own
 
+pytestmark = pytest.mark.usefixtures("findings_without_fixes")
+
 CHANNEL = {
     "consensusGroups": [
         {"name": "o", "protocol": "fabric", "namespace": "s", "podSelector": {"app": "ord"}, "peerPort": 80}

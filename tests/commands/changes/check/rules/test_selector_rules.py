@@ -20,6 +20,8 @@ from tests.support.manifest_sets import HOSTNAME, OTHER_PEOPLES, THIRD_PARTY, VA
 from tests.support.paths import TESTS
 from tests.support.sampling import slow_except
 
+pytestmark = pytest.mark.usefixtures("findings_without_fixes")
+
 MONITORING = "monitoring.coreos.com/v1"
 DOUBT = "^(selectors? of|topologyKey|jobs in) "  # in the subjects of notes
 HTTP = [{"name": "http", "containerPort": 8080}]

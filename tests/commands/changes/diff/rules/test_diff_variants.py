@@ -4,6 +4,8 @@ import pytest
 
 from tests.support.cases.diffs import BUDGET, CLAIM, FREE, NODES, POD, PROBE, QUOTA, findings
 
+pytestmark = pytest.mark.usefixtures("findings_without_fixes")
+
 BASE = FREE.replace("  strategy: {type: RollingUpdate}\n", "").replace(BUDGET, "")
 STATEFUL = BASE.replace("kind: Deployment", "kind: StatefulSet")
 DAEMON = BASE.replace("kind: Deployment", "kind: DaemonSet").replace("  replicas: 2\n", "")

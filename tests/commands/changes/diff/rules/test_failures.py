@@ -11,6 +11,8 @@ from gxsim.commands.changes.diff.rules.failures import NO_CONTROL_PLANE
 from tests.support import builders
 from tests.support.builders import service
 
+pytestmark = pytest.mark.usefixtures("findings_without_fixes")
+
 HOST, ZONE, SERVER = "kubernetes.io/hostname", "topology.kubernetes.io/zone", "node-role.kubernetes.io/control-plane"
 LEADER = "node-0 (control-plane leader)"
 

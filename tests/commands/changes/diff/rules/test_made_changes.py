@@ -29,6 +29,12 @@ ABSENT = pytest.mark.skip(reason="other people's manifests are not beside this c
 EACH_SET = pytest.mark.parametrize("name", [pytest.param(one, marks=() if one in PRESENT else ABSENT) for one in SETS])
 
 
+@pytest.fixture(autouse=True)
+def no_fixes(monkeypatch):
+    """Skip the search for fixes, which repeats the whole comparison for each candidate."""
+    monkeypatch.setattr("gxsim.commands.changes.diff.diff.fix_diff", lambda *_: [])
+
+
 @pytest.fixture
 def short_rollouts(monkeypatch):
     """Cut off a rollout after half an hour instead of a day.

@@ -7,6 +7,8 @@ from tests.support import builders as b
 from tests.support.answers import screen
 from tests.support.cases.load import cpu_hpa, load_cluster, memory_metric, started, web
 
+pytestmark = pytest.mark.usefixtures("findings_without_fixes")
+
 PEAKY = "time,workload,cpu,memory\n0,web,10m,400Mi\n300,web,10m,1500Mi\n600,web,10m,400Mi\n"
 
 

@@ -7,6 +7,8 @@ import pytest
 import gxsim
 from tests.support.cases.shop import node
 
+pytestmark = pytest.mark.usefixtures("findings_without_fixes")
+
 SELECTOR = "  selector: {app: web}\n"
 INGRESS = """\
 ---

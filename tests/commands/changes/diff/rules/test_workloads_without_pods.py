@@ -5,6 +5,8 @@ import pytest
 import gxsim
 from gxsim.commands.report.render import render
 
+pytestmark = pytest.mark.usefixtures("findings_without_fixes")
+
 NODE = "{apiVersion: v1, kind: Node, metadata: {name: a}, status: {allocatable: {cpu: 4, memory: 8Gi, pods: 9}}}"
 CLASS = "{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: fast%s}, provisioner: ebs.csi.aws.com}"
 CLAIMS = """volumeClaimTemplates: [{metadata: {name: data},

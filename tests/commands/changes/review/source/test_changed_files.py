@@ -28,7 +28,7 @@ from tests.support.gitops import (
     rules,
 )
 
-pytestmark = [needs_git, pytest.mark.usefixtures("repository")]
+pytestmark = [needs_git, pytest.mark.usefixtures("repository"), pytest.mark.usefixtures("findings_without_fixes")]
 WEB, CUT = deployment(replicas=3, namespace="shop"), deployment(replicas=1, namespace="shop")
 CHORES = {
     "README.md": "# Fleet\n",

@@ -13,6 +13,8 @@ from gxsim.commands.changes.review.base import change
 from gxsim.commands.changes.review.source.drift import SnapshotDrift
 from tests.support.cases.remediation import SCALER, deployment, manifest, running, write
 
+pytestmark = pytest.mark.usefixtures("findings_without_fixes")
+
 API = ("Deployment shop/api",)
 
 
