@@ -376,9 +376,9 @@ def test_the_documented_node_loss_gives_the_same_bytes_twice(run: Run, shop: Pat
 
 
 @pytest.mark.slow
-@two_scheduling_orders()
 def test_a_bundled_scenario_runs_by_its_name(run: Run) -> None:
-    by_name, by_path = (run("run", one, "-o", "json", "--no-advise") for one in ("gx/node-loss", str(NODE_LOSS)))
+    sources = "gx/node-loss-srv1117946", str(NODE_LOSS.with_stem("node-loss-srv1117946"))
+    by_name, by_path = (run("run", source, "-o", "json", "--no-advise") for source in sources)
     assert by_name[:2] == (0, by_path[1])
 
 

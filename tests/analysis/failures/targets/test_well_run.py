@@ -176,17 +176,6 @@ def test_exit_codes(tmp_path, monkeypatch, command, code):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("design", "verdict"), [("gx", Verdict.AT_RISK), ("gx/improved", Verdict.OK)])
-def test_the_bundled_suite_tells_the_designs_apart(design, verdict):
-    result = gxsim.survive(design, sizes=1, score=False, suite="gx/suite")
-    assert (result.verdict, result.assessment.fails) == (verdict, verdict.is_error)
-    # Only gx lacks spread rules for its backend; local volumes keep the members of the ledger apart.
-    assert {luck.workload.namespace for luck in result.assessment.lucky} == (
-        {"backend-mainnet"} if design == "gx" else set()
-    )
-
-
-@pytest.mark.slow
 @pytest.mark.parametrize("command", ["check", "lose a"])
 def test_the_next_command_keeps_the_target(tmp_path, monkeypatch, command):
     monkeypatch.chdir(tmp_path)
@@ -195,3 +184,10 @@ def test_the_next_command_keeps_the_target(tmp_path, monkeypatch, command):
     # Without -v, the fixes for the database leave no line for the next command.
     output = CliRunner().invoke(app, [*command.split(), "-f", "cluster.yaml", "--max-downtime", "1m", "-v"]).output
     assert "--max-downtime 1m" in output.partition("Next:")[2]
+
+
+@pytest.mark.slow
+def test_the_improved_design_meets_the_bundled_suite_without_luck():
+    """test_cause_groups.py shows that gx misses it."""
+    result = gxsim.survive("gx/improved", sizes=1, score=False, suite="gx/suite")
+    assert (result.verdict, result.assessment.fails, list(result.assessment.lucky)) == (Verdict.OK, False, [])

@@ -103,15 +103,6 @@ def test_four_copies_survive_two_failed_brokers(tmp_path):
     assert not ops.downtimes_s(load(tmp_path, *kafka("abcd", "broker", copies=4)), ["a", "b"])
 
 
-@pytest.mark.slow
-def test_a_quorum_that_lacks_members_gets_them_back_instead_of_a_further_one():
-    result = gxsim.whatif("gx", remove_node="srv1089618")
-    [quorum] = (finding for finding in result.review.all_findings if finding.object == "orderers")
-    assert quorum.fix.remedy is Remedy.RESTORE_MEMBERS
-    member = find_risk(result, "fabric/orderer0")
-    assert fix_of(find_risk(result, "orderers")) == fix_of(member)  # which keeps that member
-
-
 @pytest.mark.parametrize(("node_cpu", "cpu", "new_nodes"), [("16", "1", ["b"]), ("4", "1200m", ["a"])])
 def test_workloads_that_share_a_block_get_one_count_of_nodes(tmp_path, node_cpu, cpu, new_nodes):
     objects = [k8s.node("a", cpu=node_cpu, ready=True), k8s.node("b", cpu="4", ready=True)]

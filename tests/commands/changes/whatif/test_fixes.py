@@ -11,6 +11,7 @@ from gxsim.analysis.fixes.remediation.remedy import Remedy
 from gxsim.commands.changes.whatif import fixes
 from gxsim.commands.report.render import render
 from tests.support import builders as b
+from tests.support.answers import fix_of, risks
 
 NODES = [b.node("a", cpu="4"), b.node("b", cpu="2")]
 SHOP = [*NODES, b.deployment("shop/web", 2, cpu="1"), b.service("shop/web")]
@@ -108,13 +109,6 @@ def test_the_old_replica_count_also_ends_the_overloads_that_no_quota_can():
     assert len(render(result).risks) == 1
 
 
-@pytest.mark.slow
-def test_volumes_on_a_removed_node_share_one_list_of_victims():
-    risk = render(gxsim.whatif("gx", remove_node="srv1089618"), with_fixes=False).risks[0]
-    assert len({part.breaks for part in risk.parts if part.breaks}) > 1
-    assert risk.breaks.count("channel mainnet") == 1
-
-
 class PlacingAdviser:
     """Finds the place of each proposal in the workload that it names."""
 
@@ -131,3 +125,23 @@ def test_a_row_has_only_the_places_in_which_its_own_step_is_made(changes, places
     proposals = {name: Proposal(remedy, name) for name, remedy in remedies.items()}
     row = Fix(Label.TO_DO, "Do it.", tuple(proposals), changes=changes)
     assert fixes.with_places(row, proposals, PlacingAdviser()).places == places
+
+
+@pytest.fixture(scope="module")
+def gx_without_first_node():
+    return gxsim.whatif("gx", remove_node="srv1089618")
+
+
+@pytest.mark.slow
+def test_volumes_on_a_removed_node_share_one_list_of_victims(gx_without_first_node):
+    risk = render(gx_without_first_node, with_fixes=False).risks[0]
+    assert len({part.breaks for part in risk.parts if part.breaks}) > 1
+    assert risk.breaks.count("channel mainnet") == 1
+
+
+@pytest.mark.slow
+def test_a_quorum_that_lacks_members_gets_them_back_instead_of_a_further_one(gx_without_first_node):
+    [quorum] = (finding for finding in gx_without_first_node.review.all_findings if finding.object == "orderers")
+    assert quorum.fix.remedy is Remedy.RESTORE_MEMBERS
+    fix_by_name = {risk.name: fix_of(risk) for risk in reversed(risks(gx_without_first_node))}
+    assert fix_by_name["orderers"] == fix_by_name["fabric/orderer0"]  # which keeps that member

@@ -6,6 +6,7 @@ import pytest
 from typer.testing import CliRunner
 
 import gxsim
+from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.fixes.remediation.chooser import RemedyChooser
 from gxsim.analysis.fixes.remediation.remedy import Remedy
 from gxsim.cli import app
@@ -172,8 +173,11 @@ def test_a_client_in_a_screened_failure_does_not_get_the_remedy_of_its_database(
 
 
 @pytest.mark.slow
-def test_gx_has_six_remedies():
+def test_gx_misses_its_targets_and_has_six_remedies():
     result = gxsim.survive("gx", suite="gx/suite", sizes=1, score=False, advise=False)
+    assert (result.verdict, result.assessment.fails) == (Verdict.AT_RISK, True)
+    # Its backend lacks spread rules; local volumes keep the members of the ledger apart.
+    assert {luck.workload.namespace for luck in result.assessment.lucky} == {"backend-mainnet"}
     assert [group.mitigation for group in list_groups(result)] == [
         Remedy.OFF_DISK_BACKUP.label,
         Remedy.FAILOVER.label,

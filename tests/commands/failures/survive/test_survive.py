@@ -194,14 +194,15 @@ def test_a_node_that_is_not_there_cannot_be_drained() -> None:
     assert str(refused.value) == Like("c: ...a, b")
 
 
-@pytest.mark.slow
 def test_faults_of_the_scenario_itself_are_left_out() -> None:
-    asked = scenario_case("gx/node-loss")
-    quiet = dataclasses.replace(asked, scenario=dataclasses.replace(asked.scenario, faults=()))
-    assert (
-        survive(asked, sizes=(1,), jobs=1, score=False).matrix.columns
-        == survive(quiet, sizes=(1,), jobs=1, score=False).matrix.columns
+    objects = [builders.node("a", cpu="8"), builders.node("b", cpu="4"), builders.node("c", cpu="2")]
+    objects += [builders.deployment("shop/web", 3, cpu="1"), builders.service("shop/web")]
+    fault = {"kind": "NodeChaos", "action": "node-stop", "selector": {"nodes": ["a"]}, "at": "0s"}
+    with_fault, without = (
+        gxsim.survive([*objects, builders.document("Scenario", faults=faults)], sizes=1, score=False).matrix.columns
+        for faults in ([fault], [])
     )
+    assert with_fault == without
 
 
 def test_a_pod_of_higher_priority_takes_the_place_of_another_after_a_loss() -> None:

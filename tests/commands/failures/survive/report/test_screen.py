@@ -33,13 +33,10 @@ def test_transcript_of_several_clusters(request, tmp_path, monkeypatch):
     assert_transcript(request, "survive-clusters", result.stdout)
 
 
-@pytest.fixture(scope="module", params=REAL_CLUSTERS)
-def survival(request):
-    return gxsim.survive(load_real_cluster(request.param))
-
-
 @pytest.mark.slow
-def test_a_real_cluster_fits_one_screen(survival):
+@pytest.mark.parametrize("cluster", REAL_CLUSTERS)
+def test_a_real_cluster_fits_one_screen_and_its_ranks_follow_the_report(cluster):
+    survival = gxsim.survive(load_real_cluster(cluster))
     answer = render(survival)
     causes = (cause for cause in survival.root_causes if cause.failure == "node" and cause.lead.impact.is_felt)
     permanent = (cause for cause in causes if cause.lead.impact.is_permanent)
@@ -52,9 +49,6 @@ def test_a_real_cluster_fits_one_screen(survival):
     assert len(details.splitlines()) <= VERBOSE_LINES
     assert [cause.object for cause in down if cause.application.name not in details] == []
 
-
-@pytest.mark.slow
-def test_the_rank_column_follows_the_order_of_the_report(survival):
     ranks = {row["lost"]: row["rank"] for row in survival.matrix.rows() if row["loss"] == ONE_NODE}
     shown = [ranks[damage.label] for damage in survival.harmful(ONE_NODE)]
     assert shown == list(range(1, len(shown) + 1))
