@@ -70,8 +70,17 @@ def assert_formats_agree(words, path, result):
     assert f">{status}</span>" in result._repr_html_()
 
 
-@pytest.mark.parametrize("cluster", CLUSTERS)
-@pytest.mark.parametrize(("words", "ask"), COMMANDS)
+# The corpus checks that their outputs agree on many answers, so one cluster suffices for the command line and the page.
+IN_CORPUS = ("headroom", "size", "survive", "advise")
+CASES = [
+    pytest.param(*command.values, cluster, id=f"{command.id}-{cluster}", marks=command.marks)
+    for cluster in CLUSTERS
+    for command in COMMANDS
+    if cluster == "gap" or command.id not in IN_CORPUS
+]
+
+
+@pytest.mark.parametrize(("words", "ask", "cluster"), CASES)
 def test_commands_on_a_cluster(tmp_path, words, ask, cluster):
     path = builders.write_yaml(tmp_path / "cluster.yaml", CLUSTERS[cluster])
     result = ask(path)

@@ -49,4 +49,6 @@ def test_written_plan(request, name):
     sections = [printed.stdout, "==== YAML files", *files, "", "==== out/plan.yaml", plan]
     assert_transcript(request, f"corpus/{name}", "\n".join(sections))
     assert_fits_screen(printed.stdout)
+    if words[0] == "survive":
+        assert ("Written: out/report.html" in printed.stderr, Path("out/report.html").exists()) == (True, True)
     assert any(change.has_effect for change in gxsim.cluster(CLUSTER).apply("out/plan.yaml").case.changes)

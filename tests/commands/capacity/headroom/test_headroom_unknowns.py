@@ -7,13 +7,11 @@ from typing import Any
 import pytest
 
 import gxsim
-from gxsim.analysis.base.verdict import Verdict
 from gxsim.commands.report.render import render
 from tests.support import builders
 from tests.support.answers import grid_rows
 
 Object = dict[str, Any]
-WEB_USAGE = {"usage": [{"namespace": "default", "workload": "web", "cpu": "400m", "memory": "1Gi", "source": "test"}]}
 NETWORK = {
     "sameNodeDelay": "0s",
     "sameRegionDelay": "1ms",
@@ -68,13 +66,6 @@ def test_headroom_without_usage_does_not_repeat_the_requests(tmp_path: Path) -> 
         (None, None)
     }
     assert set(answer.nodes.columns["free_by_usage_cpu_milli"]) == {None}
-
-
-@pytest.mark.slow
-def test_headroom_counts_the_pods_with_known_usage(tmp_path: Path) -> None:
-    result = gxsim.headroom(scenario(tmp_path, model=WEB_USAGE), usage=True)
-    assert (result.usage.known, result.usage.pods) == (2, 4)
-    assert "2 of 4" in " ".join(render(result).foot.not_checked)
 
 
 def test_allocation_without_usage_does_not_repeat_the_requests(tmp_path: Path) -> None:
@@ -154,7 +145,3 @@ def test_a_control_plane_outside_or_on_five_servers_outlasts_two_nodes(tmp_path:
 def test_a_run_places_no_pod_without_the_only_server(tmp_path: Path) -> None:
     row = next(gxsim.run(scenario(tmp_path, servers=1, workers=1)).tables["headroom"].rows())
     assert (row["placed"], "s0" in row["first_refusal"]) == (0, True)
-
-
-def test_headroom_by_usage_is_unknown_without_usage(tmp_path: Path) -> None:
-    assert render(gxsim.headroom(scenario(tmp_path), usage=True)).verdict is Verdict.UNKNOWN

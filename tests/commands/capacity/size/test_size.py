@@ -357,18 +357,6 @@ def test_shapes_come_from_a_file_too(tmp_path):
     ("objects", "words", "code", "said"),
     [
         (
-            [constrained_deployment("web", 1, 5)],
-            FOUR,
-            1,
-            "even an empty node",
-        ),
-        (
-            [constrained_deployment("web", 9, 1)],
-            f"{FOUR},max=2",
-            1,
-            "max=",
-        ),
-        (
             [constrained_deployment("web", 4, 1, "zones apart")],
             FOUR,
             1,

@@ -1,15 +1,11 @@
 """Root causes that share a remedy are one row of the table ``cause_groups``."""
 
-import json
-
 import pytest
-from typer.testing import CliRunner
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.fixes.remediation.chooser import RemedyChooser
 from gxsim.analysis.fixes.remediation.remedy import Remedy
-from gxsim.cli import app
 from gxsim.commands.failures.survive.report.user_outages import list_harm_bars
 from gxsim.commands.report.render import render
 from gxsim.report.common.outline import build_outline
@@ -147,17 +143,6 @@ def test_a_skipped_workload_stays_on_a_crowded_screen():
     invalid["spec"]["replicas"] = "many"
     answer = render(survive([invalid, *single("web")], advise=False))
     assert "gxsim skipped " in build_outline(answer, max_foot_lines=3).foot.not_checked[0]
-
-
-@pytest.mark.slow
-def test_a_written_plan_keeps_the_closing_brief(tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
-    objects = [*NODES, *single("db", build=b.stateful_set), *single("web")]
-    b.write_text(tmp_path / "shop.json", json.dumps({"apiVersion": "v1", "kind": "List", "items": objects}))
-    command = ["survive", "-f", "shop.json", "--max-downtime", "2m", "--no-score", "--out", "plan"]
-    output = CliRunner().invoke(app, command, env={"COLUMNS": "100"}).output
-    assert "Written: plan/report.html" in output
-    assert_fits_screen(output[output.rindex("AT RISK") :])
 
 
 @pytest.mark.slow

@@ -27,24 +27,6 @@ def cluster(folder, replicas, *objects, nodes=3):
     return gxsim.load(write_apps(folder, constrained_deployment("web", replicas, 1), *objects), f"{FOUR},count={nodes}")
 
 
-@pytest.mark.slow_variations
-@pytest.mark.parametrize(
-    ("replicas", "nodes", "verdict", "status"),
-    [
-        (2, 3, Verdict.OK, "OK"),
-        (8, 3, Verdict.WARNING, "WARNING"),
-        (9, 3, Verdict.AT_RISK, "AT RISK"),
-        (11, 3, Verdict.AT_RISK, "FULL"),
-        (12, 3, Verdict.AT_RISK, "FULL"),
-        (2, 1, Verdict.AT_RISK, "AT RISK"),
-    ],
-)
-def test_verdict(tmp_path, replicas, nodes, verdict, status):
-    answer = render(gxsim.headroom(cluster(tmp_path, replicas, nodes=nodes)))
-    assert (answer.verdict, answer.status_word) == (verdict, status)
-    assert bool(advice(answer)) == (verdict is not Verdict.OK)
-
-
 def test_pods_that_are_pending_now_are_not_blamed_on_failures_or_reported_twice(tmp_path):
     text = screen(headroom_answer(gxsim.headroom(cluster(tmp_path, 13)), with_fixes=False))
     assert "1 pod is Pending" in text

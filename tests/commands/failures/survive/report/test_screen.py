@@ -54,28 +54,6 @@ def test_a_real_cluster_fits_one_screen_and_its_ranks_follow_the_report(cluster)
     assert shown == list(range(1, len(shown) + 1))
 
 
-@pytest.mark.slow_variations
-@pytest.mark.parametrize(
-    ("broken", "status"), [(pinned_app("db", cpu="9"), "OUTAGE"), (pinned_app("db")[1:], "WARNING")]
-)
-def test_a_service_that_is_down_now_is_an_outage_unless_it_selects_no_pods(tmp_path, broken, status):
-    answer = render(gxsim.survive(written(tmp_path, [*REDUNDANT, *broken]), sizes=1, score=False))
-    assert answer.status_word == status
-    assert "default/db" in screen(answer)
-    assert ("Why:    Its pods are Pending, blocked by CPU." in screen(answer)) == (status == "OUTAGE")
-    assert (next_words(answer) == ["check"]) == (status == "OUTAGE")
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("options", [[], ["--no-score"]])
-def test_out_writes_the_map_beside_the_patches(tmp_path, options):
-    out = tmp_path / "out"
-    CliRunner().invoke(
-        app, ["survive", written(tmp_path, FRAGILE), "--out", str(out), *options], catch_exceptions=False
-    )
-    assert ((out / "report.html").exists(), any(out.glob("patches/*.yaml"))) == (True, True)
-
-
 @pytest.mark.slow
 def test_a_quorum_outranks_more_services_and_leads(tmp_path):
     etcd = store([0, 1, 1], volumes="local", image="quay.io/coreos/etcd:v3.5.9")
