@@ -53,6 +53,14 @@ def pytest_terminal_summary(terminalreporter) -> None:
         terminalreporter.line(f"{count:5}  {reason}")
 
 
+@pytest.hookimpl(optionalhook=True)
+def pytest_xdist_setupnodes() -> None:
+    """Compile the request loop once. In a fresh clone each worker would interpret it for long, and then compile it."""
+    from gxsim.traffic.loop.compiled import compile_entry_point
+
+    compile_entry_point()
+
+
 @pytest.hookimpl(wrapper=True)
 def pytest_collection() -> Generator[None, object, object]:
     """Keep the garbage collector away from modules and tests, which stay to the end."""
