@@ -107,7 +107,7 @@ def describe_interrupted(limit: LoadLimit) -> str:
     workloads = sorted(map(str, limit.interrupted))
     if not workloads:
         return ""
-    subject = f"up to {len(workloads)} workloads are" if workloads[1:] else f"{workloads[0]} is"
+    subject = f"any of {len(workloads)} workloads can be" if workloads[1:] else f"{workloads[0]} is"
     return f"{subject} down until pods are replaced"
 
 

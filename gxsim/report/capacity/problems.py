@@ -32,6 +32,7 @@ from gxsim.util.units import human_bytes, human_cpu
 
 MAX_NAMES_LENGTH = 44
 VOLUME_PLACES = {Constraint.VOLUME_NODE_AFFINITY, Constraint.VOLUME_ZONE}
+WAITS_FOR_NODE = "The wait lasts until a node pool has replaced or added a node."
 EVEN_GAPS = "Such a pod needs a large gap on one node, but the scheduler fills all nodes evenly."
 
 

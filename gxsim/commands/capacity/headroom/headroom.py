@@ -49,6 +49,7 @@ from gxsim.analysis.capacity.pending_pods import (
 from gxsim.analysis.capacity.raised_quotas import merge_limits, raise_rejecting_quotas
 from gxsim.analysis.capacity.requests.request_advice import request_advice
 from gxsim.analysis.capacity.sizing.sizer import size_for_node_failure
+from gxsim.analysis.capacity.sizing.spare_nodes import is_ended_by_pools
 from gxsim.analysis.capacity.spare_replicas import RedundancySaving, find_spare_workloads
 from gxsim.analysis.fit.buying.trial_nodes import find_pods_waiting_for_nodes
 from gxsim.analysis.fit.checker import reschedule_stranded_pods
@@ -365,6 +366,7 @@ def headroom(
         namespace=namespace,
         added=added,
         capacity=capacity,
+        waits_for_new_node=answer.stranded is not None and is_ended_by_pools(answer.stranded, placed.case),
         throttled=_find_throttled(answer, placed),
         size_options=tuple(Option("--growth", str(text)) for text in as_list(growth)),
     )

@@ -224,6 +224,7 @@ class Headroom(CommandResult):
     waiting: PendingPods | None = field(default=None, repr=False, compare=False)
     stuck: PendingPods | None = field(default=None, repr=False, compare=False)
     stranded: PendingPods | None = field(default=None, repr=False, compare=False)
+    waits_for_new_node: bool = False  # whether a node pool ends the wait of the ``stranded`` pods
     throttled: Container | None = field(default=None, repr=False)  # whose CPU limit is the ``first_limit``
     size_options: tuple[Option, ...] = ()  # with which ``size`` plans for the same pods
     requested: RequestedShare = RequestedShare()

@@ -16,6 +16,7 @@ from gxsim.report.capacity.load import DOMAINS, describe_outages, path_outage_bl
 from gxsim.report.capacity.names import join_names
 from gxsim.report.capacity.problems import (
     MAX_NAMES_LENGTH,
+    WAITS_FOR_NODE,
     CapacityProblem,
     describe_redundancy_saving,
     explain_pending,
@@ -58,11 +59,13 @@ def _list_pending(result: Headroom) -> Iterator[CapacityProblem]:
     """Yield the pods that are Pending now, or else those that a node failure leaves Pending."""
     if pending := result.waiting or result.stranded:
         pods, why = counted(len(pending.pods), "pod"), [explain_pending(pending)]
+        if result.waits_for_new_node and pending.lost:
+            why.append(WAITS_FOR_NODE)
+        elif result.may_grow and not result.pending_fix:
+            why.append("An autoscaler may add a node.")
         failures = {row.failure for row in result.pending_pods.records() if row.failure} - {pending.lost}
         if failures and pending.lost:
             why.append(f"Pods also stay Pending in {counted(len(failures), 'other node failure')}.")
-        if result.may_grow and not result.pending_fix:
-            why.append("An autoscaler may add a node.")
         if result.redundancy_saving:
             why.append(describe_redundancy_saving(result.redundancy_saving))
         yield CapacityProblem(

@@ -37,6 +37,7 @@ from gxsim.report.capacity.names import join_names
 from gxsim.report.capacity.problems import (
     EVEN_GAPS,
     MAX_NAMES_LENGTH,
+    WAITS_FOR_NODE,
     CapacityProblem,
     describe_large_pods,
     describe_redundancy_saving,
@@ -244,7 +245,7 @@ def _describe_node_failure(result: Sizing) -> CapacityProblem:
     assert shortage is not None
     why = [explain_pending(shortage)]
     if result.waits_for_new_node:
-        why.append("The wait lasts until an autoscaler has added a node.")
+        why.append(WAITS_FOR_NODE)
     if result.order_check and result.depends_on_order:
         why.append(_explain_order(result.order_check.recommended.shortages[0]))
     why += describe_shortfall(result.overload) if result.is_overloaded_for_lack_of_nodes else ()

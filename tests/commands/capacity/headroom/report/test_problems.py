@@ -9,6 +9,7 @@ from gxsim.analysis.failures.targets.judge import Status
 from gxsim.analysis.fit.placement.memory_pressure import FullNode
 from gxsim.commands.capacity.headroom.report.problems import list_problems
 from gxsim.commands.capacity.headroom.result import HeadroomConcern
+from gxsim.report.capacity.problems import WAITS_FOR_NODE
 from tests.support.cases.headroom import (
     BY_USAGE,
     GROWING_POOL,
@@ -112,3 +113,9 @@ def test_problems_of_pending_pods(kind, failed_node, fields, key, harm):
 def test_a_limit_with_a_fix_is_listed_with_its_failure(limits, title):
     [problem] = list_problems(build_result(load=limits), [Fix(Label.TO_DO, "Raise it.", (LIMIT,))])
     assert problem.title == title
+
+
+@pytest.mark.parametrize("waits", [True, False])
+def test_a_wait_that_a_node_pool_ends_is_said_to_end(waits):
+    result = build_result(fits(pending=1), stranded=pending_pods("a"), waits_for_new_node=waits)
+    assert any(WAITS_FOR_NODE in problem.why for problem in list_problems(result, [])) == waits
