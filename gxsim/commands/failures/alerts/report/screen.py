@@ -31,7 +31,7 @@ from gxsim.report.text.grid import Cell, Grid, Heading, Tone, row
 from gxsim.report.text.junit import JUnitCase
 from gxsim.report.text.table_drawing import draw_table
 from gxsim.util.grouping import group_by
-from gxsim.util.sentences import Option, Sentence, as_sentence, gxsim_command
+from gxsim.util.sentences import Option, Sentence, as_sentence, capitalise, gxsim_command
 
 MAX_REMARKS = 3  # on late or undelivered alerts
 TRY_STANDARD_FAILURES = NextStep("Try the standard failures", gxsim_command("alerts", Option("--matrix")))
@@ -174,7 +174,7 @@ def _coverage(result: Alerting, failures: Sequence[AlertFailureRow]) -> Iterator
         return
     outcome = "may notify no one" if judge_failure(worst) is Verdict.UNKNOWN else "notifies no one"
     why = as_sentence(worst.why_not) if worst.why_not else _describe_failure(worst)
-    yield Statement(AlertConcern.COVERAGE, text, f"The {worst.failure}: {outcome}", why)
+    yield Statement(AlertConcern.COVERAGE, text, f"{capitalise(worst.failure)}: {outcome}", why)
 
 
 def _count_notifications(failures: Sequence[AlertFailureRow]) -> str:
