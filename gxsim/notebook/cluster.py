@@ -373,6 +373,12 @@ class Cluster(ClusterCommands):
             The first view: ``"pods"`` on their nodes, how full the ``"limits"`` are, ``"latency"`` against load,
             ``"storage"`` over time, or the ``"plan"`` for growth.
 
+        Notes
+        -----
+        The growth of the view Plan is your guess, so its verdict counts only from when you open that view until you
+        press Reset. ``repr(explorer)`` waits for the final headline.
+        The findings without the failure still count, so failing a node never improves the headline.
+
         Examples
         --------
         >>> explorer = gxsim.cluster("gx").explore()
@@ -507,6 +513,14 @@ class Cluster(ClusterCommands):
         ----------
         *manifests
             Files, folders or dicts.
+
+        Notes
+        -----
+        The changes of a plan apply together, in the usual order of options, and after your own options of the same
+        kind. A step waits for the rollout of its ``needs`` if that order would put it first, and so does each stage of
+        a migration. More than 20 changes of one kind share a rollout, and beyond 20 such waits a step waits only for a
+        change of the same object.
+        A step may also change the Model, with ``set: model:...``.
 
         Examples
         --------

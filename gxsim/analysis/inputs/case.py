@@ -290,6 +290,18 @@ def load(
     name. The answer is then UNKNOWN. Pipe in one namespace at a time, as in
     ``helmfile -l namespace=shop template | gxsim survive -f -``.
 
+    **Dumps.** A dump is a folder or archive in which most files were exported from a cluster. In a damaged file, the
+    objects before any stray text at its end count. The pods of a collector or of ``kubectl debug`` take capacity, but
+    are no risks. Pods without a status are assumed to be Ready, unless their workload's status counts fewer.
+
+    **Patches.** A Node that only sets labels or taints is a patch, unless it has what only a cluster sets, such as a
+    ``uid`` or the label ``kubernetes.io/hostname``. So is an incomplete workload or StorageClass that is annotated for
+    the server-side apply of Flux or Argo CD. A patch without its object has no effect, and ``diff`` cannot judge it.
+
+    **Credentials.** Those in an older snapshot without digests are assumed to equal those in your manifests. Of what
+    Flux takes from a Secret, amounts, plain words and the names of objects, nodes and classes get no pseudonym.
+    ``graph`` shows an external host that a pod reads from a Secret itself, but ``init`` does not write it.
+
     Examples
     --------
     >>> case = gxsim.load("shop.yaml")

@@ -73,6 +73,12 @@ def write(result: CommandResult | HasAnswer, folder: str | Path, *, page: bool =
         If the result has no page, or the folder cannot be written. Also if a file would be overwritten that is input,
         that you have edited, or that gxsim did not write.
 
+    Notes
+    -----
+    Files of the earlier result that no longer apply are deleted. If a run fails or is stopped, the earlier files stay.
+    Of two runs at the same time, the one that finishes last wins. A copy of a written file in another folder is input
+    like any other file. An option that names one file, such as ``--junit``, replaces it unless it is input.
+
     Examples
     --------
     >>> paths = gxsim.write(gxsim.run("shop.yaml"), "out", page=False)

@@ -162,6 +162,10 @@ def drain(
     A pod that tolerates the cordon can return to the drained node. ``kubectl drain`` then succeeds although the node is
     not empty, and gxsim warns.
 
+    Only the emptyDir of a known datastore counts as data. Without a PVC, Grafana counts as disposable, and so does a
+    Redis that saves nothing, may evict any key, or has ``cache`` in its name. While kube-scheduler or
+    kube-controller-manager is broken, a drain fails if it evicts a pod.
+
     Examples
     --------
     >>> plan = gxsim.drain("shop.yaml", "worker-3")

@@ -167,6 +167,11 @@ def upgrade(
     ScenarioError
         If an argument is invalid or the input has no node.
 
+    Notes
+    -----
+    If the first run on a large cluster is an error already, other scheduling orders and slower pod timings are
+    simulated only within the limit on work. ``--fail-on quorum`` always simulates the slower timings.
+
     Examples
     --------
     >>> plan = gxsim.upgrade("shop.yaml", duration_s="2m")

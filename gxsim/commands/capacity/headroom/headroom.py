@@ -248,6 +248,9 @@ def headroom(
     nodes with a taint, or a label that pods select, form a pool such as ``dedicated=db+ssd``. All remaining nodes are
     ``workers``.
 
+    The verdict is never OK while a pod is Pending, a pool misses a reserve, or a node uses 90% of its memory. If all
+    request paths are down already, it is OUTAGE, and there is no load factor.
+
     Examples
     --------
     >>> result = gxsim.headroom("shop.yaml", workload="shop/web")

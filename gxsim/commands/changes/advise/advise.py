@@ -272,6 +272,27 @@ def advise(
     ScenarioError
         If the input is invalid, or has no nodes or no pods.
 
+    Notes
+    -----
+    **The check of a plan.** gxsim rolls out all steps, and fails every zone and the nodes that ``survive`` simulates.
+    In a large cluster, the other nodes are checked on the dependency graph. An application is worse off if its worst
+    node failure or its worst zone failure is, because a plan may move its pods. A fix that does such harm is left out,
+    and the rest is checked again. ``run`` makes this check only with ``--advise``. ``size`` and ``forecast`` check
+    their steps against the failures that you ask them to survive.
+
+    **Trade-offs.** A plan may trade a long outage for lesser harm, such as a failover that briefly stops another
+    Service. Without capacity for a zone failure, new replicas compete for what remains. If an application would then
+    stay down until repair, the plan adds nodes. Otherwise the answer names the applications that are worse off, also if
+    that depends on the scheduling order. Other failures are compared in one order, unless you set a target for zones. A
+    fix that unblocks a drain may prolong an outage of that drain, to at most twice its length.
+
+    **Candidates.** For a workload that misses its target, gxsim tries redundancy on the present nodes, then a shorter
+    toleration, and then another node. Without a target, a plan spreads replicas over zones if the nodes have several.
+    Software with an embedded database, such as Keycloak without a shared one, gets no second replica.
+
+    **Images.** gxsim contacts no registry. If the nodes of a snapshot list their images, a pod with a withdrawn image
+    starts only on a node that has it. Without those lists, a fix for such pods says to check the images first.
+
     Examples
     --------
     >>> result = gxsim.advise("shop.yaml", most=1, tries=1)

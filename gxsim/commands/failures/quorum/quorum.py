@@ -91,6 +91,13 @@ def quorum(case: Input, *, seed: int | None = None, namespace: str = "", autosca
     if Longhorn's remaining disks cannot take the lost replicas, and an added node gets its instance manager. A
     CloudNativePG archive with a base backup counts as a copy of the data.
 
+    The active member of Vault or OpenBao labels its own pod, so its Service follows a failover without a profile. A
+    migration never switches the architecture of a release, because charts then delete or rename volumes.
+
+    OpenShift would revert an edit in ``openshift-*``, so those workloads rank as tools, and the roles of their
+    ServiceAccounts are not reported. A workload or binding there is yours if it comes from a manifest, or if Argo CD,
+    Flux, Helm or ``kubectl apply`` created it.
+
     Examples
     --------
     >>> groups = gxsim.quorum("gx/node-loss").tables["consensus_groups"]
