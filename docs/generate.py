@@ -531,13 +531,15 @@ def promised_tables() -> list[TableSchema]:
     return [schema for key in keys for schema in declared[key]]
 
 
+TABLE_TYPE = re.compile(r"([\w.]+\.)?Table\[")  # a module may keep its annotations as text
+
+
 def table_attributes_source() -> str:
     """Return the module that declares, for type checkers, each name under which a Reply has a DataFrame."""
     names = {schema.name for schema in declared_tables()}
     for member in (getattr(gxsim, name) for name in gxsim.__all__):
         if inspect.isclass(member) and issubclass(member, gxsim.CommandResult):
-            table_types = (gxsim.Table, gxsim.Table | None, "Table", "Table | None")
-            names |= {field.name for field in dataclasses.fields(member) if field.type in table_types}
+            names |= {field.name for field in dataclasses.fields(member) if TABLE_TYPE.match(str(field.type))}
     names -= {*dir(gxsim.Reply), *VERDICT_ATTRIBUTES}
     return TABLE_ATTRIBUTES_HEADER + "".join(f"    {name}: DataFrame\n" for name in sorted(names))
 

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 
 from gxsim.fabric.tables import LEDGER, LEDGER_CLIENTS, LEDGER_LATENCY, LEDGER_PAUSES, LedgerChannelRow
-from gxsim.model.base.table import Table
+from gxsim.model.base.table import AnyTable
 from gxsim.simulation.dependencies.graph import CHANNEL
 from gxsim.simulation.results.ranges import (
     COMMIT_P99,
@@ -17,7 +17,7 @@ from gxsim.simulation.results.ranges import (
 from gxsim.traffic.results.request_ranges import downtime_metrics
 
 
-def channel_metrics(tables: Mapping[str, Table]) -> RunMetrics:
+def channel_metrics(tables: Mapping[str, AnyTable]) -> RunMetrics:
     """Return the downtime, longest stall, peak backlog and lag, commit latency and lost commands of each channel."""
     metrics = downtime_metrics(tables, CHANNEL)
 

@@ -8,7 +8,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.fabric.series import LedgerSeries
-from gxsim.model.base.table import Row, Table, TableSchema
+from gxsim.model.base.table import AnyTable, Row, Table, TableSchema
 from gxsim.util.kernels.histogram import quantile
 
 PROBABILITIES = {"median_s": 0.5, "p90_s": 0.9, "p95_s": 0.95, "p99_s": 0.99, "p999_s": 0.999}
@@ -129,7 +129,7 @@ class LedgerClientRow(LedgerChannelRow, frozen=True):
 LEDGER_CLIENTS = TableSchema.of(LedgerClientRow, "ledger_clients", given_by=GIVEN_BY)
 
 
-def get_channel_row[R: LedgerChannelRow](schema: TableSchema[R], tables: Mapping[str, Table], channel: str) -> R:
+def get_channel_row[R: LedgerChannelRow](schema: TableSchema[R], tables: Mapping[str, AnyTable], channel: str) -> R:
     """Return the row of *channel* in the table that *schema* declares."""
     return next(row for row in schema.read(tables) if row.channel == channel)
 

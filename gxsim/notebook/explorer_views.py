@@ -340,12 +340,12 @@ def _pending_grid(reply: Reply[Any], placed: Placed) -> Grid:
             workload = rejected.workload
             pods += [(workload, denials.get(workload, str(rejected.why)))] * rejected.missing
     if isinstance(result, LossAnswer):
-        pending = (pod for pod in result.pods.typed_rows() if pod["outcome"] == "Pending")
+        pending = (pod for pod in result.pods.records() if pod.outcome == "Pending")
         for pod in pending:
-            why = pod["why"]
+            why = pod.why
             if isinstance(why, Reason) and why.denial:
                 why = explain_denial(why.denial)
-            pods.append((pod["workload"], brief_text(why)))
+            pods.append((pod.workload, brief_text(why)))
     rows = []
     for cause, count in Counter(cause for _, cause in pods).most_common():
         rows.append(row(join_names([name for name, why in pods if why == cause], 60), str(count), cause))

@@ -151,7 +151,7 @@ def test_a_plan_buys_no_node_for_a_retired_pool(path):
 
 
 def list_pool_causes(plan):
-    return {row["why"].object for row in plan.obstacles.typed_rows() if row["why"].code is ReasonCode.POOL_DRAINED}
+    return {row.why.object for row in plan.obstacles.records() if row.why.code is ReasonCode.POOL_DRAINED}
 
 
 def test_draining_a_whole_pool_blames_the_pool_for_the_pods_that_need_it(path):

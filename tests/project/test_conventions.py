@@ -75,6 +75,11 @@ def unnamed_random_streams(source):
     return [*filter(GLOBAL_DRAW.fullmatch, source.calls), *{"random"}.intersection(source.imports)]
 
 
+def tables_without_row_type(source):
+    """mypy accepts any use of their records. Its disallow_any_generics would also reject each bare NDArray."""
+    return source.bare_types & {"Table", "TableSchema"}
+
+
 def missing_docstring(source):
     return [] if source.docstring else ["no module docstring"]
 
@@ -87,6 +92,7 @@ RULES = {
     banned_calls: "time.time()",
     print_outside_cli: "print()",
     unnamed_random_streams: "np.random.rand()",
+    tables_without_row_type: "def read(tables: list[Table | None]): ...",
     missing_docstring: "",
 }
 

@@ -36,8 +36,8 @@ def flatten(reason):
 
 def outage_reasons(result, name):
     """Return the reasons why a Service or workload goes down, keyed by the name of their code."""
-    rows = (*result.services.typed_rows(), *result.workloads.typed_rows())
-    why = next(row["why"] for row in rows if name in (row.get("service"), row.get("workload")))
+    services = [row.why for row in result.services.records() if row.service == name]
+    why, *_ = services or [row.why for row in result.workloads.records() if row.workload == name]
     return {reason.code.name: reason for reason in flatten(why)}
 
 

@@ -19,6 +19,10 @@ class Source:
         self.functions = [(function.name, parameter_names(function)) for function in nodes[ast.FunctionDef]]
         self.attributes_read = {node.attr for node in nodes[ast.Attribute] if isinstance(node.ctx, ast.Load)}
         self.calls = [dotted_name(call.func) for call in nodes[ast.Call]]
+        annotations = [node.annotation for node in (*nodes[ast.arg], *nodes[ast.AnnAssign])]
+        annotations += [function.returns for function in nodes[ast.FunctionDef]]
+        annotations += [node.slice for node in nodes[ast.Subscript]]  # as in aliases and base classes
+        self.bare_types = {name for annotation in annotations for name in list_bare_types(annotation)}
         self.imports = [alias.name for node in nodes[ast.Import] for alias in node.names]
         for_annotations = [
             node for block in nodes[ast.If] if dotted_name(block.test) == "TYPE_CHECKING" for node in block.body
@@ -28,6 +32,13 @@ class Source:
 
 def dotted_name(node):
     return f"{dotted_name(node.value)}.{node.attr}" if isinstance(node, ast.Attribute) else getattr(node, "id", "?")
+
+
+def list_bare_types(node):
+    """List the names without type arguments in a union or a list of types."""
+    if isinstance(node, ast.BinOp | ast.Tuple | ast.List):
+        return [name for child in ast.iter_child_nodes(node) for name in list_bare_types(child)]
+    return [node.id] if isinstance(node, ast.Name) else []
 
 
 def parameter_names(function):

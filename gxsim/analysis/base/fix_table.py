@@ -12,7 +12,7 @@ from gxsim.analysis.base.patch import Patch
 from gxsim.analysis.base.stage import MigrationStage
 from gxsim.analysis.base.step_names import name_steps
 from gxsim.model.base.object_ref import ObjectRef
-from gxsim.model.base.table import Row, Table, TableSchema, TypedCell
+from gxsim.model.base.table import AnyTable, Row, Table, TableSchema, TypedCell
 from gxsim.util.sentences import Command, Sentence, join_sentences
 
 MISSING_INPUT = "missing input"  # the subject of the rows that are for no finding
@@ -45,7 +45,7 @@ class Measure(NamedTuple):
     def name(self) -> str:
         return f"{self.table}.{self.column}" if self.column else self.table
 
-    def select_rows(self, tables: Mapping[str, Table]) -> list[dict[str, Any]]:
+    def select_rows(self, tables: Mapping[str, AnyTable]) -> list[dict[str, Any]]:
         """Return the rows of the finding among *tables*."""
         rows = tables[self.table].rows()
         return [row for row in rows if all(str(row[column]) == value for column, value in self.where)]

@@ -12,7 +12,7 @@ from gxsim.analysis.base.verdict import Verdict, qualify_verdict
 from gxsim.errors import ScenarioError
 from gxsim.loader.files.fields import suggest_name
 from gxsim.model.base.notes import Gap, Note
-from gxsim.model.base.table import Table
+from gxsim.model.base.table import AnyTable, Table
 from gxsim.util.display import render
 
 Size = Literal["notebook", "slide"]
@@ -69,7 +69,7 @@ class CommandResult:
         return qualify_verdict(harm, self.gaps)
 
     @property
-    def tables(self) -> Mapping[str, Table]:
+    def tables(self) -> Mapping[str, AnyTable]:
         """The fields that hold a Table, keyed by table name, in field order."""
         return tables_by_name(*find_table_fields(self).values())
 
@@ -103,15 +103,15 @@ class CommandResult:
         render(self)._ipython_display_()
 
 
-def find_table_fields(result: CommandResult) -> dict[str, Table]:
+def find_table_fields(result: CommandResult) -> dict[str, AnyTable]:
     """Return the tables in the fields of *result* and of its parts, by field name and in field order."""
-    values = {}
+    values: dict[str, object] = {}
     for field in fields(result):
         value = getattr(result, field.name)
         values |= structs.asdict(value) if isinstance(value, ResultPart) else {field.name: value}
     return {name: value for name, value in values.items() if isinstance(value, Table)}
 
 
-def tables_by_name(*tables: Table) -> dict[str, Table]:
+def tables_by_name(*tables: AnyTable) -> dict[str, AnyTable]:
     """Index *tables* by name."""
     return {table.name: table for table in tables}

@@ -98,9 +98,9 @@ def _show(result: Sweep, folder: OutputFolder, plot: Path | None, view: View) ->
         echo(f"Written: {summary(texts, folder.path)}", err=not view.is_terminal)
     if plot:
         write_picture(result.plot, plot)
-    for failed in result.failed_runs.rows():
-        error = ScenarioError(f"point {failed['point']} failed", failed["error"])
-        error.add_note(f"To repeat it: {failed['command']}")
+    for failed in result.failed_runs.records():
+        error = ScenarioError(f"point {failed.point} failed", failed.error)
+        error.add_note(f"To repeat it: {failed.command}")
         raise error
 
 

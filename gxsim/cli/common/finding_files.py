@@ -6,6 +6,7 @@ from typing import Annotated, NamedTuple
 
 import typer
 
+lazy from gxsim.commands.changes.review.findings import FindingRow
 lazy from gxsim.commands.changes.review.report import finding_files
 lazy from gxsim.model.base.table import Table
 lazy from gxsim.util.atomic_write import write_file
@@ -27,7 +28,9 @@ class FindingFiles(NamedTuple):
     junit: Path | None
     code_quality: Path | None
 
-    def write(self, findings: Table, file_names: Mapping[str, str] | None, *, command: str, fail_on: str) -> None:
+    def write(
+        self, findings: Table[FindingRow], file_names: Mapping[str, str] | None, *, command: str, fail_on: str
+    ) -> None:
         """Write the *findings* of *command*. Raises ScenarioError.
 
         *file_names* are those of the input, or None if the paths already start at the repository root.

@@ -10,10 +10,11 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from dataclasses import dataclass, field, replace
 from functools import cache
 from itertools import compress, groupby
+from operator import attrgetter
 from types import NoneType, UnionType
-from typing import TYPE_CHECKING, Any, Literal, TypeAliasType, get_args, get_origin
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeAliasType, get_args, get_origin
 
-from msgspec import Struct, structs
+from msgspec import Struct
 
 SOONEST_S = 1e-6  # a fault at 0 starts here, after the initial state is recorded; tables show it as 0
 
@@ -49,7 +50,7 @@ def _find_unit(column_name: str) -> str:
 
 
 class TypedCell:
-    """A value for a text column. The table publishes ``str(value)`` and keeps the value for ``typed_rows``."""
+    """A value for a text column. The table publishes ``str(value)`` and keeps the value for ``records``."""
 
     __slots__ = ()
 
@@ -80,11 +81,25 @@ class Column:
     type: type
     meaning: str
     title: str = ""
+    attribute: str = field(default="", repr=False, compare=False)  # the field of the Row
+    key: str | None = field(default=None, repr=False, compare=False)  # within that field, if it is ``Repeated``
 
     @property
     def unit(self) -> str:
         """The unit implied by the name's suffix, or "" for counts and text."""
         return _find_unit(self.name)
+
+    @property
+    def reader(self) -> Callable[[Row], Any]:
+        """The function that returns this column's cell of a record."""
+        read_field = attrgetter(self.attribute)
+        return read_field if self.key is None else lambda row: read_field(row)[self.key]
+
+
+class Repeated(NamedTuple):
+    """Marks a field that maps names from the input to cells. ``TableSchema.for_each`` gives each name a column."""
+
+    column: str  # with a placeholder for the name, as in "requests_RESOURCE"
 
 
 class Row(Struct, frozen=True):
@@ -108,7 +123,11 @@ def _list_columns(row_type: type[Row]) -> Iterator[Column]:
         annotations |= get_annotations(base, eval_str=True)  # a module may keep its annotations as text
     for name in row_type.__struct_fields__:
         annotation, *texts = get_args(annotations[name])
-        yield Column(name.removesuffix("_"), _find_published_type(annotation), *texts)
+        column_name = name.removesuffix("_")
+        if isinstance(texts[0], Repeated):
+            column_name, annotation = texts.pop(0).column, get_args(annotation)[1]
+        meaning, *title = texts
+        yield Column(column_name, _find_published_type(annotation), meaning, "".join(title), attribute=name)
 
 
 def _find_published_type(annotation: Any) -> type:
@@ -125,7 +144,10 @@ def _find_published_type(annotation: Any) -> type:
 
 @dataclass(frozen=True, slots=True)
 class TableSchema[R: Row = Any]:
-    """The declaration of a table. ``about`` describes one row, and ``given_by`` lists the commands that produce it."""
+    """The declaration of a table. ``about`` describes one row, and ``given_by`` lists the commands that produce it.
+
+    A table that is only output may list its columns itself. It is then a ``TableSchema[Row]``, and has no records.
+    """
 
     name: str
     about: str
@@ -150,12 +172,10 @@ class TableSchema[R: Row = Any]:
 
     def build(self, rows: Iterable[R]) -> Table[R]:
         """Build a table from *rows*."""
-        values: dict[str, list[Any]] = {column.name: [] for column in self.columns}
-        for name, cells in zip(values, zip(*map(structs.astuple, rows), strict=True), strict=False):
-            values[name] += cells
-        return self._from_cells(values)
+        records = list(rows)
+        return self._from_cells({column.name: list(map(column.reader, records)) for column in self.columns})
 
-    def read(self, tables: Mapping[str, Table]) -> Sequence[R]:
+    def read(self, tables: Mapping[str, AnyTable]) -> Sequence[R]:
         """Return the rows of this table among *tables*, or none if it is missing."""
         return tables[self.name].records() if self.name in tables else ()
 
@@ -192,13 +212,17 @@ class TableSchema[R: Row = Any]:
         """Return the schema with each column whose name contains *placeholder* repeated for each of *names*."""
         columns: list[Column] = []
         listed = list(names)
-        for varies, group in groupby(self.columns, key=lambda column: placeholder in column.name):
+        for varies, group in groupby(
+            self.columns, key=lambda column: column.key is None and placeholder in column.name
+        ):
             templates = list(group)
             if not varies:
                 columns += templates
                 continue
             for name in listed:
-                columns += [replace(column, name=column.name.replace(placeholder, name)) for column in templates]
+                columns += [
+                    replace(column, name=column.name.replace(placeholder, name), key=name) for column in templates
+                ]
         return replace(self, columns=tuple(columns))
 
 
@@ -264,17 +288,19 @@ class Table[R: Row = Any]:
         """Return the rows as they were built, with each ``TypedCell`` in place of its text."""
         row_type = self.schema.row_type
         assert row_type is not None, f"table {self.name} has no fixed columns"
-        cells = [self._typed_columns[name.removesuffix("_")] for name in row_type.__struct_fields__]
+        names = {column.attribute: column.name for column in self.schema.columns if column.key is None}
+        fields = row_type.__struct_fields__
+        cells = [self._typed_columns[names[name]] if name in names else self._gather(name) for name in fields]
         return list(map(row_type, *cells, strict=True))
+
+    def _gather(self, attribute: str) -> list[dict[str | None, Any]]:
+        """Return the value of the ``Repeated`` field *attribute* in each row."""
+        columns = [column for column in self.schema.columns if column.attribute == attribute]
+        return [{column.key: self._typed_columns[column.name][row] for column in columns} for row in range(len(self))]
 
     def keep(self, is_kept: Callable[[R], bool]) -> Table[R]:
         """Return a table with only the records for which *is_kept* returns True."""
         return self.select([is_kept(record) for record in self.records()])
-
-    def typed_rows(self) -> Iterator[dict[str, Any]]:
-        """Iterate like ``rows``, but with each ``TypedCell`` in place of its text, so that nobody has to parse it."""
-        for values in zip(*self._typed_columns.values(), strict=True):
-            yield dict(zip(self.columns, values, strict=True))
 
     def subjects(self) -> Iterator[dict[str, Any]]:
         """Yield for each row the typed cells that say what it is about, with its ``kind`` if it has one."""
@@ -302,3 +328,6 @@ class Table[R: Row = Any]:
 
     def _repr_html_(self) -> str:
         return self.frame().to_html(index=False, border=0)
+
+
+type AnyTable = Table[Any]  # for code that handles every table alike; a type checker cannot check its records

@@ -9,7 +9,7 @@ import numpy as np
 from gxsim.kube.state import ClusterState
 from gxsim.kube.state.timeline import BLANKS, Timeline
 from gxsim.loader.case import Case
-from gxsim.model.base.table import Table
+from gxsim.model.base.table import AnyTable
 from gxsim.monitoring.base.focus import SeriesFocus
 from gxsim.monitoring.base.signals import ALWAYS, NEVER, Signal, combine, constant, step_signal
 from gxsim.monitoring.promql.series import Floats
@@ -32,7 +32,7 @@ class MonitoredRun:
 
     case: Case
     health: Health
-    tables: Mapping[str, Table]
+    tables: Mapping[str, AnyTable]
     histories: tuple[LeaderHistory, ...] = ()
     traffic: Traffic | None = None
     ledgers: tuple[LedgerSeries, ...] = ()

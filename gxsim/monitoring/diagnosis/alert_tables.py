@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Annotated
 
 from gxsim.model.base.notes import ASSUMED, Note
-from gxsim.model.base.table import Row, Table, TableSchema
+from gxsim.model.base.table import AnyTable, Row, Table, TableSchema
 from gxsim.model.prometheus.alert_verdicts import (
     ALWAYS,
     API_SERVER_DOWN,
@@ -172,7 +172,7 @@ RECEIVERS = TableSchema.of(ReceiverRow, "receivers", given_by=GIVEN_BY)
 
 def alert_tables(
     baseline: AlertBaseline, outcomes: Sequence[FailureOutcome], *, is_matrix: bool = False
-) -> list[Table]:
+) -> list[AnyTable]:
     """Build the ``alerts``, ``alert_failures``, ``silent_rules``, ``alert_rules`` and ``receivers`` tables.
 
     *outcomes* holds the reaction of monitoring to each failure. With *is_matrix*, the *baseline* (the run without

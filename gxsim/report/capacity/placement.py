@@ -1,12 +1,12 @@
 """Tabulate the difference between two placements."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from gxsim.analysis.fit.placement.grouping import Grouping, GroupKind
 from gxsim.analysis.fit.placement.place import NODE_REQUESTS
-from gxsim.analysis.fit.placement.totals import NodeCharges
+from gxsim.analysis.fit.placement.totals import GroupChange, NodeCharges
 from gxsim.analysis.fit.placement.totals_change import join_totals
 from gxsim.analysis.questions.comparison.moves import MOVES, MoveRow
 from gxsim.model.base.table import Table
@@ -17,8 +17,6 @@ from gxsim.report.text.table_drawing import draw_table
 
 if TYPE_CHECKING:
     from gxsim.analysis.questions.comparison.placement_diff import Difference
-
-Row = Mapping[str, Any]
 
 
 def moves_grids(moves: Table[MoveRow], name: str = MOVES.name) -> list[Grid]:
@@ -37,21 +35,21 @@ def moves_grids(moves: Table[MoveRow], name: str = MOVES.name) -> list[Grid]:
 def totals_by_node_grid(difference: Difference) -> Grid:
     """Tabulate the totals of each node before and after, with the pods that its failure leaves Pending."""
     final, by_node = difference.final_state, Grouping(GroupKind.NODE)
-    table = join_totals(*(NodeCharges(placed).tabulate(by_node) for placed in (final.before, final.after)))
+    changes = join_totals(*(NodeCharges(placed).tabulate(by_node) for placed in (final.before, final.after)))
     failures = {row.node_lost: (row.old_pending, row.new_pending) for row in difference.survival.records()}
 
-    def list_pending(nodes: Sequence[Row]) -> list[GridColumn]:
+    def list_pending(nodes: Sequence[GroupChange]) -> list[GridColumn]:
         cells = []
         for node in nodes:
-            old, new = failures.get(node["group"], (None, None))
-            is_removed = node["group"] in final.before.state.node_index.keys() - final.state.node_index.keys()
+            old, new = failures.get(node.group, (None, None))
+            is_removed = node.group in final.before.state.node_index.keys() - final.state.node_index.keys()
             cells.append(
                 Cell("removed") if is_removed else Cell(format_change(old, new), change_tone((old or 0) - (new or 0)))
             )
         meaning = "not counting pods tied to the node, as by a local volume"
         return [(Heading("Pending if down", numeric=True, meaning=meaning), cells)]
 
-    grid = change_grid(TotalsChange(table, by_node, final.when), None, list_pending)
+    grid = change_grid(TotalsChange(changes, by_node, final.when), None, list_pending)
     return replace(grid, name=NODE_REQUESTS.name, title="Nodes", legend="")
 
 

@@ -5,11 +5,10 @@ from collections.abc import Sequence
 from matplotlib.axes import Axes
 
 from gxsim.analysis.fit.placement.grouping import GroupKind
-from gxsim.analysis.fit.placement.totals import CapacityTotals
-from gxsim.analysis.fit.placement.totals_change import SIDES
+from gxsim.analysis.fit.placement.totals import CapacityTotals, GroupRow, TotalsRow
 from gxsim.loader.nodes.prices import format_money
 from gxsim.report.capacity.group_cells import name_groups
-from gxsim.report.capacity.totals import Row, is_absent, list_absent_groups, list_groups, sum_rows
+from gxsim.report.capacity.totals import is_absent, list_absent_groups, list_groups, sum_rows
 from gxsim.report.capacity.totals_change import TotalsChange, find_usable, format_change
 from gxsim.report.charts.bar_rows import FEW_ROWS, Bar, BarRow, Key, count_lines, draw_rows
 from gxsim.report.charts.canvas import Canvas
@@ -43,15 +42,15 @@ def _build_change_panels(change: TotalsChange, canvas: Canvas) -> dict[str, list
     for amount, (title, unit) in PANELS.items():
         panels[title] = []
         for label, group in zip(labels, groups, strict=True):
-            old, new = ((group[f"{side}_requests_{amount}"] or 0) / unit for side in SIDES)
-            allocatable = (find_usable(group, "new_", amount) or 0) / unit
+            old, new = (row.get_amounts(amount).requests / unit for row in (group.old, group.new))
+            allocatable = (find_usable(group.new, amount) or 0) / unit
             bars = [
                 Bar(new, allocatable, FREE),
                 Bar(0, new, _choose_key(group, AFTER)),
                 Bar(0, old, BEFORE, BEFORE_HEIGHT),
             ]
             text = format_change(_format_number(old), _format_number(new))
-            if any(change.find_allocatable(group, side, amount) for side in SIDES):
+            if any(change.list_allocatable(group, amount)):
                 shares = change.format_requests(group, amount)
                 text = shares if change.grouping.is_of_nodes else f"{text} ({shares})"
             panels[title].append(BarRow(label, bars, text))
@@ -60,7 +59,7 @@ def _build_change_panels(change: TotalsChange, canvas: Canvas) -> dict[str, list
     return panels
 
 
-def _choose_key(group: Row, usual: Key = REQUESTED) -> Key:
+def _choose_key(group: GroupRow, usual: Key = REQUESTED) -> Key:
     return ABSENT if is_absent(group) else usual
 
 
@@ -80,19 +79,19 @@ def _build_panels(result: CapacityTotals, canvas: Canvas) -> dict[str, list[BarR
             _build_amount_row(label, group, amount, unit) for label, group in zip(labels, groups, strict=True)
         ]
     total = sum_rows(all_groups, "")
-    if total["cost_per_month"]:
-        panels[f"{total['currency'] or 'Cost'} a month"] = list(map(_build_cost_row, labels, groups, strict=True))
+    if total.cost_per_month:
+        panels[f"{total.currency or 'Cost'} a month"] = list(map(_build_cost_row, labels, groups, strict=True))
         if result.prices.spot:
             canvas.notes.append("Spot nodes are counted at on-demand prices.")
-    if total["usage_cpu_milli"] is not None and total["pods_without_usage"]:
-        canvas.notes.append(f"The usage of {counted(total['pods_without_usage'], 'pod')} is unknown.")
+    if total.usage_cpu_milli is not None and total.pods_without_usage:
+        canvas.notes.append(f"The usage of {counted(total.pods_without_usage, 'pod')} is unknown.")
     return panels
 
 
-def _describe_others(groups: Sequence[Row]) -> str:
+def _describe_others(groups: Sequence[TotalsRow]) -> str:
     total = sum_rows(groups, "")
-    amounts = f"{human_cpu(total['requests_cpu_milli'])} CPU and {human_bytes(total['requests_memory_bytes'])}"
-    cost = f" ({format_money(total['cost_per_month'], total['currency'])} a month)" if total["cost_per_month"] else ""
+    amounts = f"{human_cpu(total.requests_cpu_milli)} CPU and {human_bytes(total.requests_memory_bytes)}"
+    cost = f" ({format_money(total.cost_per_month, total.currency)} a month)" if total.cost_per_month else ""
     return f"Not shown: {len(groups)} more{cost}, with requests of {amounts}."
 
 
@@ -109,14 +108,16 @@ def _draw_panel(canvas: Canvas, ax: Axes, rows: Sequence[BarRow], title: str) ->
     ax.spines["bottom"].set_visible(False)
 
 
-def _label(name: str, group: Row, kind: GroupKind) -> str:
-    has_count = group["nodes"] and kind is not GroupKind.NODE
-    return f"{name} ({counted(group['nodes'], 'node')})" if has_count else name
+def _label(name: str, group: TotalsRow, kind: GroupKind) -> str:
+    return f"{name} ({counted(group.nodes, 'node')})" if group.nodes and kind is not GroupKind.NODE else name
 
 
-def _build_amount_row(label: str, group: Row, amount: str, unit: int) -> BarRow:
+def _build_amount_row(label: str, group: TotalsRow, amount: str, unit: int) -> BarRow:
+    amounts = group.get_amounts(amount)
     allocatable, requested, used = (
-        (group[f"{name}_{amount}"] or 0) / unit for name in ("allocatable", "requests", "usage")
+        (amounts.allocatable or 0) / unit,
+        amounts.requests / unit,
+        (amounts.usage or 0) / unit,
     )
     bars = [Bar(requested, allocatable, FREE), Bar(0, requested, _choose_key(group)), Bar(0, used, USED, USED_HEIGHT)]
     if allocatable:
@@ -128,14 +129,14 @@ def _build_amount_row(label: str, group: Row, amount: str, unit: int) -> BarRow:
     return BarRow(label, bars, text)
 
 
-def _build_cost_row(label: str, group: Row) -> BarRow:
-    cost, idle, unused = group["cost_per_month"], group["idle_cost_per_month"], group["unused_cost_per_month"]
-    if cost is None:
+def _build_cost_row(label: str, group: TotalsRow) -> BarRow:
+    cost, idle, unused = group.cost_per_month, group.idle_cost_per_month, group.unused_cost_per_month
+    if cost is None or idle is None:
         return BarRow(label, [Bar(0, 0, REQUESTED)], "")
     bars = [Bar(cost - idle, cost, FREE), Bar(0, cost - idle, _choose_key(group))]
     if unused is not None:
         bars.append(Bar(0, cost - idle - unused, USED, USED_HEIGHT))
-    idle_text = f" ({_format_number(idle)} idle)" if group["nodes"] else ""
+    idle_text = f" ({_format_number(idle)} idle)" if group.nodes else ""
     return BarRow(label, bars, _format_number(cost) + idle_text)
 
 

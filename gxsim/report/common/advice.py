@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from gxsim.analysis.failures.outage.outages import QUORUM
 from gxsim.analysis.fixes.advice.advice_tables import ADVICE
 from gxsim.analysis.fixes.remediation.recovery_actions import RECOVERY_ACTIONS, RecoveryActionRow
-from gxsim.model.base.table import Table
+from gxsim.model.base.table import AnyTable
 from gxsim.report.common.costly_details import omit_detail
 from gxsim.report.text.formatting import approximate_duration
 from gxsim.report.text.grid import Grid, Heading, row
@@ -13,7 +13,7 @@ from gxsim.simulation.reasons import brief_text
 from gxsim.util.sentences import Option, Sentence
 
 
-def recovery_grids(tables: Mapping[str, Table]) -> list[Grid]:
+def recovery_grids(tables: Mapping[str, AnyTable]) -> list[Grid]:
     """Tabulate every recovery action that was simulated."""
     if ADVICE.name not in tables:
         return []

@@ -12,7 +12,7 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from gxsim.model.base.table import Table
+from gxsim.model.base.table import AnyTable
 from gxsim.report.text.printable import CONTROL_CHARACTERS, printable
 from gxsim.util.sentences import Sentence
 from gxsim.version import VERSION
@@ -24,7 +24,7 @@ FORMULA = re.compile(r"[=+\-@\t\r\n\uff1d\uff0b\uff0d\uff20]")
 JSON_SCALAR_TYPES = frozenset({str, int, bool, type(None)})
 
 
-def tables_document(kind: str, tables: Iterable[Table], **fields: Any) -> dict[str, Any]:
+def tables_document(kind: str, tables: Iterable[AnyTable], **fields: Any) -> dict[str, Any]:
     """Build a JSON result of the given *kind*: the version header, *fields*, and the *tables* by name."""
     head = {"apiVersion": API_VERSION, "kind": kind, "schemaVersion": SCHEMA_VERSION, "gxsim": VERSION}
     return to_json_types({**head, **fields, "tables": {table.name: TableDocument(table) for table in tables}})
@@ -83,7 +83,7 @@ def to_json_types(value: Any) -> Any:
 class TableDocument(dict[str, Any]):
     """The JSON form of ``table``, which stays at hand so that ``-n`` can filter its typed rows."""
 
-    def __init__(self, table: Table) -> None:
+    def __init__(self, table: AnyTable) -> None:
         super().__init__(about=table.about, rows=len(table), columns=to_json_types(table.columns))
         self.table = table
 

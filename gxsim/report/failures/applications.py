@@ -50,7 +50,8 @@ from gxsim.report.failures.unseen import (
     with_unseen,
 )
 from gxsim.report.text.formatting import UNTIL_REPAIR, approximate_duration, counted, duration, listed, plural
-from gxsim.report.text.grid import Cell, Grid, Heading, Tone, Wrapping, headings, row
+from gxsim.report.text.grid import Cell, Grid, Heading, Tone, Wrapping, row
+from gxsim.report.text.table_drawing import draw_table
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE, DNS, PROVIDER_NAMES, Vertex
 from gxsim.util.sentences import Option, Sentence, gxsim_command, join_sentences, with_remark, without_full_stop
 
@@ -409,7 +410,7 @@ def _name_suite(path: str) -> str:
 
 def _describe_idle_exceptions(assessment: Assessment) -> Iterator[str]:
     suite = assessment.judge.suite
-    if expired := [row["object"] for row in assessment.judge.exceptions.table().rows() if row["state"] == EXPIRED]:
+    if expired := [row.object for row in assessment.judge.exceptions.table().records() if row.state == EXPIRED]:
         yield f"Exceptions have expired for {listed(expired, 2)}."
     if suite.exceptions and assessment.fails and (unmatched := assessment.judge.unmatched_exceptions()):
         yield f"Exceptions that match no object: {listed([*dict.fromkeys(item.object for item in unmatched)], 2)}."
@@ -437,8 +438,7 @@ def _list_unjudged(assessment: Assessment) -> Iterator[str]:
 def exceptions_grid(assessment: Assessment) -> Grid:
     """Tabulate the exceptions, and whether each is used."""
     table = assessment.judge.exceptions.table()
-    rows = tuple(row(*exception.values()) for exception in table.rows())
-    return Grid(name=table.name, title="Exceptions", columns=headings(EXCEPTIONS, *table.columns), rows=rows)
+    return draw_table(table, "Exceptions", *table.columns)
 
 
 def suite_fields(assessment: Assessment) -> dict[str, object]:

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from typing import Any
 
-from gxsim.model.base.table import Table
+from gxsim.model.base.table import AnyTable
 from gxsim.report.common import document
 from gxsim.report.common.answer import Answer
 from gxsim.report.page.files import table_files
@@ -13,7 +13,7 @@ from gxsim.util.output_record import DOCUMENT, PAGE
 
 def answer_texts(
     answer: Answer,
-    tables: Mapping[str, Table],
+    tables: Mapping[str, AnyTable],
     *,
     name: str,
     question: str,

@@ -10,7 +10,7 @@ from gxsim.analysis.failures.targets.applications import Application
 from gxsim.analysis.failures.targets.assessment import Assessment
 from gxsim.analysis.failures.targets.root_causes import Harm, RootCause
 from gxsim.analysis.failures.targets.stakes import rank_causes
-from gxsim.model.base.table import Table
+from gxsim.model.base.table import AnyTable
 from gxsim.report.capacity.node_contents import UNUSABLE, NodeContents, collect_contents
 from gxsim.report.common import document
 from gxsim.report.common.answer import Answer
@@ -136,7 +136,7 @@ def fold_dependants(rows: Sequence[ApplicationRow], causes: Sequence[RootCause])
     return [*ordered, *sorted(remaining.values(), key=lambda row: row.is_minor)]
 
 
-def report_files(page: str, answer: Answer, tables: Mapping[str, Table]) -> dict[str, str]:
+def report_files(page: str, answer: Answer, tables: Mapping[str, AnyTable]) -> dict[str, str]:
     """Return the contents of report.html, result.json and tables/*.csv by file name."""
     return {PAGE: page, DOCUMENT: document.format_json(answer_document(answer)) + "\n"} | table_files(tables)
 

@@ -5,12 +5,12 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 
 from gxsim.loader.case import Case
-from gxsim.model.base.table import Table
+from gxsim.model.base.table import AnyTable
 from gxsim.report.common import document
 from gxsim.util.output_record import PATCHES, TABLES, VALUES, list_applied_paths
 
 
-def table_files(tables: Mapping[str, Table]) -> dict[str, str]:
+def table_files(tables: Mapping[str, AnyTable]) -> dict[str, str]:
     """Return the CSV text of each of *tables*, by file name."""
     return {f"{TABLES}/{name}.csv": document.csv_text(table.columns) for name, table in tables.items()}
 

@@ -5,7 +5,7 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from gxsim.analysis.fit.placement.refusal_fixes import list_decisive_refusals
 from gxsim.loader.nodes.prices import HOURS_PER_MONTH, format_money
-from gxsim.model.base.table import Table
+from gxsim.model.base.table import AnyTable, Table
 from gxsim.model.k8s.names import name_in
 from gxsim.model.k8s.node_pool import RefusalCause
 from gxsim.report.text.formatting import approximate_range, counted, listed, plural
@@ -17,7 +17,7 @@ from gxsim.simulation.results.node_pools import NEW_NODES, POOL_REFUSALS, NewNod
 MAX_ROWS = 50
 
 
-def find_pool_tables(tables: Mapping[str, Table]) -> tuple[Table[NewNodeRow] | None, Table[PoolRefusalRow] | None]:
+def find_pool_tables(tables: Mapping[str, AnyTable]) -> tuple[Table[NewNodeRow] | None, Table[PoolRefusalRow] | None]:
     """Return ``new_nodes`` and ``pool_refusals`` from *tables*, or None twice for a cluster without node pools."""
     return tables.get(NEW_NODES.name), tables.get(POOL_REFUSALS.name)
 

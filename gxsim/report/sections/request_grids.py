@@ -20,6 +20,7 @@ from gxsim.traffic.results.tables import (
     FAILURES,
     PATHS,
     QUANTILES,
+    DelayModelRow,
     LoadLatencyRow,
     NodeTrafficRow,
     PathRow,
@@ -252,15 +253,15 @@ def _capacity(step: SaturationRow, rate: float | None) -> Cell:
     return Cell(format_rate(rate), "bad" if rate <= step.offered_rate else "")
 
 
-def delays_grid(table: Table) -> Grid:
+def delays_grid(table: Table[DelayModelRow]) -> Grid:
     """Compare the latency of each path under several models of network delay."""
-    names = [name for name in table.columns if name.endswith(("_p50_s", "_p99_s"))]
+    latencies = [column for column in table.schema.columns if column.key]
     rows = tuple(
-        row(path["path"], path["population"], *(_latency(path[name]) for name in names))
-        for path in table.rows()
-        if any(path[name] is not None for name in names)
+        row(path.path, path.population, *(_latency(column.reader(path)) for column in latencies))
+        for path in table.records()
+        if path.has_latency
     )
-    quantiles = (Heading(name.removesuffix("_s").replace("_", " "), numeric=True) for name in names)
+    quantiles = (Heading(column.name.removesuffix("_s").replace("_", " "), numeric=True) for column in latencies)
     columns = (Heading("Path"), Heading("Users"), *quantiles)
     return Grid(name="delays", title="Latency by delay model, before any fault", columns=columns, rows=rows)
 

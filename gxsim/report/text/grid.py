@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from enum import Enum, auto
-from typing import Literal, NamedTuple
+from typing import Any, Literal, NamedTuple
 
 from gxsim.errors import InvariantError
 from gxsim.model.base.table import Column, TableSchema
@@ -74,7 +74,7 @@ def heading(column: Column, min_terminal_width: int = 0, *, meaning: str = "") -
     )
 
 
-def headings(schema: TableSchema, *names: str) -> tuple[Heading, ...]:
+def headings(schema: TableSchema[Any], *names: str) -> tuple[Heading, ...]:
     """Build the headings for the columns *names* of a result table."""
     return tuple(heading(schema[name]) for name in names)
 

@@ -1,10 +1,9 @@
 """Draw a result table as a Grid. Each column is named once, with its heading and its cells."""
 
 from collections.abc import Callable, Iterable
-from keyword import iskeyword
 from typing import Any
 
-from gxsim.model.base.table import Row, Table
+from gxsim.model.base.table import Column, Row, Table
 from gxsim.report.text.formatting import duration, percent
 from gxsim.report.text.grid import Cell, Grid, Heading, heading, row
 from gxsim.util.units import human_bytes, human_cpu
@@ -38,7 +37,7 @@ def draw_table[R: Row](
     for column in columns:
         label, formatter = (column, None) if isinstance(column, str | Heading) else column
         headings.append(heading(table.schema[label]) if isinstance(label, str) else label)
-        formatters.append(formatter or _create_formatter(table, headings[-1].column))
+        formatters.append(formatter or _create_formatter(table.schema[headings[-1].column]))
     records = table.records() if rows is None else rows
     cells = tuple(row(*(formatter(record) for formatter in formatters)) for record in records)
     return Grid(
@@ -52,9 +51,9 @@ def draw_table[R: Row](
     )
 
 
-def _create_formatter[R: Row](table: Table[R], name: str) -> CellFormatter[R]:
-    unit, attribute = table.schema[name].unit, f"{name}_" if iskeyword(name) else name
-    return lambda record: format_value(getattr(record, attribute), unit)
+def _create_formatter(column: Column) -> CellFormatter[Row]:
+    read, unit = column.reader, column.unit
+    return lambda record: format_value(read(record), unit)
 
 
 def format_value(value: object, unit: str = "") -> str:

@@ -7,7 +7,7 @@ from typing import Annotated, NamedTuple
 
 import numpy as np
 
-from gxsim.model.base.table import Joined, Row, Table, TableSchema
+from gxsim.model.base.table import AnyTable, Joined, Row, Table, TableSchema
 from gxsim.simulation.dependencies.graph import CHANNEL, CONTROL_PLANE, GROUP, PATH, SERVICE, Vertex
 from gxsim.simulation.dependencies.health import Health, HealthInterval
 from gxsim.simulation.dependencies.outages import CALLED_KINDS, Outage, called_or_dependent, find_outages
@@ -256,7 +256,7 @@ def uptime_table(health: Health) -> Table[UptimeRow]:
     return UPTIME.build(rows)
 
 
-def services_without_pods(tables: Mapping[str, Table]) -> list[str]:
+def services_without_pods(tables: Mapping[str, AnyTable]) -> list[str]:
     """Return the Services that are down for the whole run because they select no pod. ``services`` omits them."""
     with_pods = {row.service for row in SERVICES.read(tables)}
     down = (row for row in UPTIME.read(tables) if row.kind == SERVICE and not row.available_percent)

@@ -51,9 +51,10 @@ class PoolRefusalRow(Row, frozen=True):
 
 
 POOL_REFUSALS = TableSchema.of(PoolRefusalRow, "pool_refusals", given_by=GIVEN_BY)
+type PoolTables = tuple[Table[NewNodeRow], Table[PoolRefusalRow]] | tuple[()]
 
 
-def pool_tables(state: ClusterState) -> tuple[Table, ...]:
+def pool_tables(state: ClusterState) -> PoolTables:
     """Build both tables from the final *state* of a run. A cluster without node pools has neither."""
     if not state.cluster.node_pools:
         return ()

@@ -1,12 +1,12 @@
 """The metrics that vary with the random seed, and their ranges across several runs."""
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from statistics import fmean, median_low
-from typing import Annotated, Any, NamedTuple
+from typing import Annotated, NamedTuple
 
 from msgspec import structs
 
-from gxsim.model.base.table import Row, Table, TableSchema
+from gxsim.model.base.table import AnyTable, Row, Table, TableSchema
 from gxsim.simulation.dependencies.graph import GROUP, NODE, SERVICE
 from gxsim.simulation.results.consensus import WRITE_GAPS
 from gxsim.simulation.results.cron_jobs import CRON_JOBS
@@ -104,7 +104,7 @@ def flag_metric(kind: str, name: str, measure: str) -> MetricKey:
     return MetricKey(kind, name, measure, "count")
 
 
-def extract_metrics(tables: Mapping[str, Table]) -> RunMetrics:
+def extract_metrics(tables: Mapping[str, AnyTable]) -> RunMetrics:
     """Extract the metrics of one run from its result *tables*, keeping the largest of several values."""
     metrics: RunMetrics = {}
     for metric, value in _values(tables):
@@ -112,12 +112,8 @@ def extract_metrics(tables: Mapping[str, Table]) -> RunMetrics:
     return metrics
 
 
-def _values(tables: Mapping[str, Table]) -> Iterator[tuple[MetricKey, float]]:
+def _values(tables: Mapping[str, AnyTable]) -> Iterator[tuple[MetricKey, float]]:
     """Yield every (metric, value) pair in *tables*. A metric may occur more than once."""
-
-    def rows(name: str) -> Iterable[dict[str, Any]]:
-        return tables[name].rows() if name in tables else ()
-
     for node in NODE_LOSSES.read(tables):
         if node.noticed_s is not None:
             yield MetricKey(NODE, node.node, DETECTED), node.noticed_s - node.lost_s
@@ -133,17 +129,6 @@ def _values(tables: Mapping[str, Table]) -> Iterator[tuple[MetricKey, float]]:
         yield MetricKey(SERVICE, service.service, NO_ENDPOINT), service.none_s
         if service.none_s and service.none_to_s is None:
             yield flag_metric(SERVICE, service.service, NOT_BACK), 1
-    yield from ((MetricKey(GROUP, row["group"], NO_MAJORITY), row["none_s"]) for row in rows("lost_majorities"))
-    for table, kind, name in (
-        ("workloads_without_service", WORKLOAD, "workload"),
-        ("lost_majorities", GROUP, "group"),
-    ):
-        permanent = (row for row in rows(table) if row["none_s"] and row["none_to_s"] is None)
-        yield from ((flag_metric(kind, row[name], NOT_BACK), 1) for row in permanent)
-
-    yield from (
-        (MetricKey(WORKLOAD, row["workload"], NO_POD), row["none_s"]) for row in rows("workloads_without_service")
-    )
     for fate in PODS.read(tables):
         yield MetricKey(WORKLOAD, fate.workload, WITHOUT), fate.without_s
         if fate.outcome in NOT_RECOVERED:

@@ -22,7 +22,7 @@ from gxsim.kube.state.timeline import Timeline
 from gxsim.loader.nodes.prices import HOURS_PER_MONTH, checked_price, monthly_cost
 from gxsim.loader.usage_formats.series import LOOKBACK_S
 from gxsim.model.base.notes import UNKNOWN, NoGap, Note
-from gxsim.model.base.table import Row, Table, TableSchema
+from gxsim.model.base.table import AnyTable, Row, TableSchema
 from gxsim.model.k8s.hpa import UTILIZATION, HorizontalPodAutoscaler
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.request_paths import DAY_S
@@ -157,7 +157,7 @@ class ReplayResults:
         self.series = {entry.workload.key: entry.series for entry in self.demand.entries if entry.series}
 
     @cached_property
-    def tables(self) -> dict[str, Table]:
+    def tables(self) -> dict[str, AnyTable]:
         tables = (
             SUMMARY.build([self._summarise()]),
             LIMITS.build(self._limit_rows()),

@@ -8,7 +8,7 @@ from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.files.fields import nearest_name
 from gxsim.model.base.object_ref import KindAndName, ObjectRef
-from gxsim.model.base.table import Table
+from gxsim.model.base.table import AnyTable, Row, Table
 from gxsim.model.spec.model import Model
 from gxsim.simulation.dependencies.graph import CHANNEL, GROUP, ORGANISATION, PATH
 from gxsim.util.units import listed
@@ -62,17 +62,17 @@ class NamespaceScope:
             return True
         return self.has(key, (kind or prefix) if column == "object" else "")
 
-    def filter_table(self, table: Table) -> Table:
+    def filter_table[R: Row](self, table: Table[R]) -> Table[R]:
         """Return the rows of *table* that are in scope. A deferred table is not computed for that."""
         if not self.namespace or not table.schema.subject_columns:
             return table
 
-        def select() -> Table:
+        def select() -> Table[R]:
             return table.select([self.has_row(subjects) for subjects in table.subjects()])
 
         return table.schema.deferred(select) if table.is_deferred else select()
 
-    def filter_tables(self, tables: Mapping[str, Table]) -> dict[str, Table]:
+    def filter_tables(self, tables: Mapping[str, AnyTable]) -> dict[str, AnyTable]:
         """Return *tables* with only the rows that are in scope."""
         return {name: self.filter_table(table) for name, table in tables.items()}
 

@@ -8,7 +8,7 @@ from msgspec import structs
 from numpy.typing import NDArray
 
 from gxsim.kube.state import ClusterState
-from gxsim.model.base.table import Row, Table, TableSchema
+from gxsim.model.base.table import AnyTable, Row, TableSchema
 from gxsim.traffic.simulated import Traffic
 from gxsim.traffic.topology.dns import entry_node_changes
 from gxsim.traffic.topology.endpoints import REFUSED, SILENT, EndpointHistory
@@ -46,7 +46,7 @@ CALLERS = TableSchema.of(CallerRow, "callers", given_by=("gxsim run", "gxsim pat
 StopCause = tuple[int, str]  # stop index and cause
 
 
-def caller_tables(traffic: Traffic, state: ClusterState) -> list[Table]:
+def caller_tables(traffic: Traffic, state: ClusterState) -> list[AnyTable]:
     """Return a list with the ``callers`` table, or an empty list if it has no rows."""
     rows = [*_failure_rows(traffic, state), *_idle_pod_rows(traffic, state)]
     return [CALLERS.build(rows)] if rows else []

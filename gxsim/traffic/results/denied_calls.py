@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Annotated
 
-from gxsim.model.base.table import Joined, Row, Table, TableSchema
+from gxsim.model.base.table import AnyTable, Joined, Row, TableSchema
 from gxsim.traffic.topology.denials import CallDenial, is_denial_certain
 
 if TYPE_CHECKING:
@@ -33,7 +33,7 @@ class DeniedCallRow(Row, frozen=True):
 DENIED_CALLS = TableSchema.of(DeniedCallRow, "denied_calls", given_by=("gxsim run", "gxsim paths"))
 
 
-def denied_call_tables(traffic: Traffic) -> list[Table]:
+def denied_call_tables(traffic: Traffic) -> list[AnyTable]:
     """Return a list with the ``denied_calls`` table, or an empty list if it has no rows."""
     rows = [
         _row(traffic, route, step, denial)

@@ -4,7 +4,7 @@ from collections.abc import Container, Iterable
 
 from msgspec import structs
 
-from gxsim.model.base.table import Row, Table
+from gxsim.model.base.table import AnyTable, Row, Table
 from gxsim.model.spec.request_paths import UNKNOWN_SERVERS
 from gxsim.traffic.results.assumed_steps import find_untimed_paths, find_untimed_steps
 from gxsim.traffic.topology.routes import TrafficPlan
@@ -34,7 +34,7 @@ def hide_assumed_latency[R: Row](table: Table[R], plan: TrafficPlan) -> Table[R]
     )
 
 
-def hide_assumed_capacity(table: Table, plan: TrafficPlan) -> Table:
+def hide_assumed_capacity(table: AnyTable, plan: TrafficPlan) -> AnyTable:
     """Empty the cells of a *table* by step or node that follow from an assumed station. Other tables are unchanged."""
     table, steps = _hide_unknown_servers(table, plan), find_untimed_steps(plan)
     if not steps:
@@ -50,7 +50,7 @@ def hide_assumed_capacity(table: Table, plan: TrafficPlan) -> Table:
     return _rank_known_steps(table) if table.name == "saturation" else table
 
 
-def _hide_unknown_servers(table: Table, plan: TrafficPlan) -> Table:
+def _hide_unknown_servers(table: AnyTable, plan: TrafficPlan) -> AnyTable:
     """Empty the cells that follow from the stand-in for an unknown number of workers."""
     if not any(stop.station.has_stand_in_servers for stop in plan.stops):
         return table
@@ -61,7 +61,7 @@ def _hide_unknown_servers(table: Table, plan: TrafficPlan) -> Table:
     return table
 
 
-def _empty_cells(table: Table, columns: Iterable[str], key: str, values: Container[object]) -> Table:
+def _empty_cells(table: AnyTable, columns: Iterable[str], key: str, values: Container[object]) -> AnyTable:
     """Empty the *columns* of the rows that have one of *values* in the column *key*."""
     empty = dict.fromkeys(columns)
     return table.schema.table(row | empty if row[key] in values else row for row in table.rows())

@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping
 
-from gxsim.model.base.table import Table
+from gxsim.model.base.table import AnyTable
 from gxsim.simulation.dependencies.graph import PATH
 from gxsim.simulation.results.ranges import (
     FAILED_REQUESTS,
@@ -18,13 +18,13 @@ from gxsim.simulation.results.ranges import (
 from gxsim.traffic.results.tables import ALL, PATHS
 
 
-def downtime_metrics(tables: Mapping[str, Table], kind: str) -> RunMetrics:
+def downtime_metrics(tables: Mapping[str, AnyTable], kind: str) -> RunMetrics:
     """Return the downtime metrics of the objects of one *kind*, from the ``failing`` table."""
     metrics = extract_metrics({"failing": tables["failing"]})
     return {metric: value for metric, value in metrics.items() if metric.kind == kind}
 
 
-def path_metrics(tables: Mapping[str, Table]) -> RunMetrics:
+def path_metrics(tables: Mapping[str, AnyTable]) -> RunMetrics:
     """Return the downtime of each path, the failed requests of each population, and the metrics of each phase."""
     metrics = downtime_metrics(tables, PATH)
     for row in (row for row in PATHS.read(tables) if row.path == ALL):

@@ -4,7 +4,7 @@ from typing import Annotated
 
 import numpy as np
 
-from gxsim.model.base.table import Row, Table, TableSchema
+from gxsim.model.base.table import AnyTable, Row, TableSchema
 from gxsim.simulation.dependencies.graph import PATH
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.propagation import FAILS
@@ -31,7 +31,7 @@ class BridgedPathRow(Row, frozen=True):
 BRIDGED = TableSchema.of(BridgedPathRow, "bridged", given_by=("gxsim run", "gxsim paths"))
 
 
-def bridged_tables(traffic: Traffic, health: Health) -> list[Table]:
+def bridged_tables(traffic: Traffic, health: Health) -> list[AnyTable]:
     """Return a list with the ``bridged`` table of requests that succeed during an outage, or [] if there are none.
 
     A reporting interval that overlaps an outage only partly contributes that part of its requests.

@@ -11,7 +11,7 @@ from msgspec import structs
 from numpy.typing import NDArray
 
 from gxsim.kube.state import CPU, ClusterState
-from gxsim.model.base.table import Column, Row, Table, TableSchema
+from gxsim.model.base.table import AnyTable, Repeated, Row, Table, TableSchema
 from gxsim.model.spec.request_paths import Station
 from gxsim.traffic.results.caches import cache_table
 from gxsim.traffic.results.callers import caller_tables
@@ -216,17 +216,24 @@ class TrafficIntervalRow(Row, frozen=True):
 
 
 TRAFFIC_OVER_TIME = TableSchema.of(TrafficIntervalRow, "traffic_over_time", given_by=("gxsim run", "gxsim paths"))
-DELAYS = TableSchema(
-    "delays",
-    "Latency under each model of network delay",
-    (
-        PATHS["path"],
-        PATHS["population"],
-        Column("HYPOTHESIS_p50_s", float, "Median latency under each delay model: distance, links"),
-        Column("HYPOTHESIS_p99_s", float, "p99 latency of successful requests"),
-    ),
-    given_by=("gxsim paths",),
-)
+
+
+class DelayModelRow(Row, frozen=True):
+    """Latency under each model of network delay."""
+
+    path: Annotated[str, PATHS["path"].meaning, PATHS["path"].title]
+    population: Annotated[str, PATHS["population"].meaning, PATHS["population"].title]
+    p50_s: Annotated[
+        dict[str, float | None], Repeated("HYPOTHESIS_p50_s"), "Median latency under each delay model: distance, links"
+    ]
+    p99_s: Annotated[dict[str, float | None], Repeated("HYPOTHESIS_p99_s"), "p99 latency of successful requests"]
+
+    @property
+    def has_latency(self) -> bool:
+        return any(latency_s is not None for latency_s in (*self.p50_s.values(), *self.p99_s.values()))
+
+
+DELAYS = TableSchema.of(DelayModelRow, "delays", given_by=("gxsim paths",))
 
 
 class LoadLatencyRow(Row, frozen=True):
@@ -247,12 +254,12 @@ PATH_LOAD_LATENCY = replace(
 )
 
 
-def traffic_tables(traffic: Traffic, state: ClusterState, *, shown: Traffic | None = None) -> list[Table]:
+def traffic_tables(traffic: Traffic, state: ClusterState, *, shown: Traffic | None = None) -> list[AnyTable]:
     """Build all tables of a simulated *traffic*. If *shown* is given, the tables by path cover only its routes."""
     overloads = Overloads(traffic)
     queues, overloaded = find_growing_queues(overloads), overloads.table()
     shown = shown or traffic
-    tables: list[Table] = [
+    tables: list[AnyTable] = [
         hide_assumed_latency(path_table(shown, queues), shown.plan),
         waterfall_table(traffic),
         station_table(traffic),
@@ -599,21 +606,17 @@ def time_series_table(traffic: Traffic, queues: Sequence[GrowingQueue] = ()) -> 
 # ---- comparisons ----------------------------------------------------------------------------------------------------
 
 
-def delay_comparison_table(runs: Mapping[str, Traffic]) -> Table:
+def delay_comparison_table(runs: Mapping[str, Traffic]) -> Table[DelayModelRow]:
     """Build the ``delays`` table: p50 and p99 of the first phase of the named *runs*, by path and population."""
-    latencies: dict[tuple[str, str], dict[str, float | None]] = {}
+    rows: dict[tuple[str, str], DelayModelRow] = {}
     for name, traffic in runs.items():
         slots = np.flatnonzero(traffic.slots.phase == traffic.slots.phase[0])
         shares = traffic.simulated_share[slots]
         for path, population, _, histogram, _ in _groups(traffic):
-            row = latencies.setdefault((path, population), {})
-            for level in ("p50", "p99"):
-                row[f"{name}_{level}_s"] = _quantile_interval(histogram[slots], shares, QUANTILES[level])[0]
-    return DELAYS.for_each("HYPOTHESIS", runs).table(
-        {"path": path, "population": population, **row}
-        for (path, population), row in latencies.items()
-        if any(latency_s is not None for latency_s in row.values())
-    )
+            row = rows.setdefault((path, population), DelayModelRow(path, population, {}, {}))
+            row.p50_s[name] = _quantile_interval(histogram[slots], shares, QUANTILES["p50"])[0]
+            row.p99_s[name] = _quantile_interval(histogram[slots], shares, QUANTILES["p99"])[0]
+    return DELAYS.for_each("HYPOTHESIS", runs).build(row for row in rows.values() if row.has_latency)
 
 
 def path_load_latency_table(curve: Sequence[tuple[float, Traffic]], saturation_rate: float) -> Table[LoadLatencyRow]:

@@ -3,6 +3,7 @@
 import math
 
 import pytest
+from msgspec import structs
 
 import gxsim
 from gxsim.simulation.reasons import ReasonCode
@@ -14,7 +15,7 @@ DETECTION_S = (30, 60)  # until a failed node is NotReady
 
 
 def service_row(answer, name):
-    return next(row for row in answer.services.typed_rows() if row["service"] == name)
+    return next(structs.asdict(row) for row in answer.services.records() if row.service == name)
 
 
 # ---- a role moves ----

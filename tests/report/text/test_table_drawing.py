@@ -5,7 +5,7 @@ from typing import Annotated
 
 import pytest
 
-from gxsim.model.base.table import SOONEST_S, Column, Joined, Row, TableSchema
+from gxsim.model.base.table import SOONEST_S, Column, Joined, Repeated, Row, TableSchema
 from gxsim.report.text.grid import Heading
 from gxsim.report.text.table_drawing import draw_table, format_value
 
@@ -69,3 +69,27 @@ def test_a_column_is_drawn_as_declared_unless_it_has_its_own_heading_or_cells():
 )
 def test_a_value_is_formatted_in_its_unit(value, unit, text):
     assert format_value(value, unit) == text
+
+
+class RequestsRow(Row, frozen=True):
+    node: Annotated[str, "Name of the node"]
+    offered: Annotated[dict[str, int | None], Repeated("offered_NAME"), "What it offers"]
+    requested: Annotated[dict[str, int], Repeated("requested_NAME"), "What pods request"]
+    ready: Annotated[bool, "Whether it is Ready"]
+
+
+@pytest.mark.parametrize(
+    ("row", "cells"),
+    [
+        (RequestsRow("a", {}, {}, ready=True), []),
+        (
+            RequestsRow("a", {"gpu": 4, "fpga": None}, {"gpu": 3, "fpga": 0}, ready=True),
+            [("offered_gpu", 4), ("requested_gpu", 3), ("offered_fpga", None), ("requested_fpga", 0)],
+        ),
+    ],
+)
+def test_a_repeated_field_has_a_column_for_each_name_and_is_read_back_whole(row, cells):
+    table = TableSchema.of(RequestsRow, "requests").for_each("NAME", row.offered).build([row])
+    assert list(next(table.rows()).items()) == [("node", "a"), *cells, ("ready", True)]
+    assert [column.type for column in table.schema.columns] == [str, *[int] * len(cells), bool]
+    assert table.records() == [row]

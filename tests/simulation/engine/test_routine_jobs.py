@@ -157,8 +157,8 @@ def assert_same_impacts(sweep: FailureSweep, failures, monkeypatch) -> None:
     monkeypatch.setattr(runner, "has_only_node_faults", lambda _: False)
     full = FailureSweep(sweep.start, horizon_s=sweep.baseline.timeline.horizon_s).evaluate_all(failures)
     for actual, expected in zip(fast, full, strict=True):
-        rows = [pytest.approx(row, abs=0.1) for row in impacts_table(expected.impacts).typed_rows()]
-        assert list(impacts_table(actual.impacts).typed_rows()) == rows, actual.label
+        rows = [pytest.approx(row, abs=0.1) for row in impacts_table(expected.impacts).rows()]
+        assert list(impacts_table(actual.impacts).rows()) == rows, actual.label
 
 
 @pytest.mark.parametrize("seed", slow_except((0,), range(examples(10))))

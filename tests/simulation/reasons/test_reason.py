@@ -2,11 +2,12 @@
 
 import pickle
 from pathlib import Path
+from typing import Annotated
 
 import pytest
 
 import gxsim
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.k8s.fit_error import Constraint
 from gxsim.simulation.reasons import Cause, Reason, ReasonCode, brief_text
 from tests.support.builders import ZONE, Object, anti_affinity, deployment, node, pod, running, snapshot, write_list
@@ -24,14 +25,19 @@ SPREAD = {
 }
 
 
+class CauseRow(Row, frozen=True):
+    cause: Annotated[str, ""]
+    why: Annotated[Reason | str, ""]
+
+
 def test_table_publishes_text_and_keeps_the_reason() -> None:
     reason = Reason(ReasonCode.LOCAL_VOLUME, "data")
-    schema = TableSchema("pods", "", (Column("cause", str, ""), Column("why", str, "")))
-    table = schema.table([{"cause": "", "why": ""}, {"cause": reason.cause, "why": reason}])
+    schema = TableSchema.of(CauseRow, "pods")
+    table = schema.build([CauseRow("", ""), CauseRow(reason.cause, reason)])
     table = pickle.loads(pickle.dumps(Table.stacked([table, table]).where(lambda row: row["cause"] == "volume")))
     assert {type(cell) for row in table.rows() for cell in row.values()} == {str}
     assert table.columns["why"] == [str(reason)] * 2
-    assert list(table.typed_rows()) == [{"cause": Cause.VOLUME, "why": reason}] * 2
+    assert table.records() == [CauseRow(Cause.VOLUME, reason)] * 2
 
 
 def test_past_tense_reaches_nested_reasons_but_not_names() -> None:
@@ -58,10 +64,10 @@ def test_full_node_does_not_hide_a_rule(tmp_path: Path, pod_spec: Object, constr
     path = write_list(tmp_path / "cluster.json", snapshot(*nodes, *web, pod("filler", "c", cpu="3")))
     answer = gxsim.lose(path, "a")
 
-    (reason,) = (row["why"] for row in answer.pods.typed_rows())
+    (reason,) = (row.why for row in answer.pods.records())
     assert reason.fit_error.constraints == {Constraint.TAINT, constraint}
     assert "2 Insufficient cpu" in reason.fit_error.message
-    assert [row["why"].attempt.constraints >= {constraint} for row in answer.missing_pods.typed_rows()] == [True]
+    assert [row.why.attempt.constraints >= {constraint} for row in answer.missing_pods.records()] == [True]
     assert label in str(answer.propose_for_pending()).lower()
     texts = [brief_text(reason), *answer.missing_pods.columns["why"]]
     texts += gxsim.drain(path, ["a"]).obstacles.columns["why"]
@@ -71,6 +77,6 @@ def test_full_node_does_not_hide_a_rule(tmp_path: Path, pod_spec: Object, constr
 def test_oversized_request_is_named_with_the_rule(tmp_path: Path) -> None:
     nodes = [node("a", zone="east"), node("small", zone="east", cpu="1")]
     path = write_list(tmp_path / "cluster.json", [*nodes, deployment("web", 2, cpu="2", pod_spec=APART)])
-    (reason,) = (row["why"] for row in gxsim.place(path).pods().typed_rows() if not row["node"])
+    (reason,) = (row.why for row in gxsim.place(path).pods().records() if not row.node)
     counts = {violation.constraint: count for violation, count in reason.fit_error.blocking}
     assert counts == {Constraint.RESOURCE: 1, Constraint.POD_ANTI_AFFINITY: 2}

@@ -36,7 +36,7 @@ from gxsim.loader.case import Case
 from gxsim.loader.cost_warnings import warn_of_crash_loops, warn_of_run
 from gxsim.loader.files.fields import suggest_name
 from gxsim.loader.files.size_limits import check_jobs
-from gxsim.model.base.table import Table
+from gxsim.model.base.table import AnyTable
 from gxsim.model.k8s.control_plane import ControlPlane
 from gxsim.model.spec.fault import Fault, FaultSelector
 from gxsim.model.spec.model import ConsensusGroup, Model
@@ -274,7 +274,7 @@ class CompletedRun:
     spec: RunSpec
     state: ClusterState
     timeline: Timeline
-    tables: dict[str, Table]
+    tables: dict[str, AnyTable]
     streams: Streams
     routine_jobs_s: Mapping[int, float] = field(default_factory=dict)  # learned, if the run has no faults
 

@@ -9,7 +9,7 @@ from gxsim.kube.scheduler.skews import measure_skews
 from gxsim.kube.state import NO_OWNER, pod_top_owner, pod_workload_key
 from gxsim.kube.state.timeline import Timeline
 from gxsim.loader.case import Case
-from gxsim.model.base.table import SOONEST_S, Table
+from gxsim.model.base.table import SOONEST_S, AnyTable, Table
 from gxsim.simulation.dependencies.endpoints import ServiceSeries, service_series
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.results.health import failing_table, health_table, uptime_table
@@ -32,7 +32,7 @@ lazy from gxsim.simulation.results.volumes import volume_table
 lazy from gxsim.simulation.storage.data_losses import data_recovery_table, find_data_losses
 
 
-class RunTables(Mapping[str, Table]):
+class RunTables(Mapping[str, AnyTable]):
     """A lazy mapping from table name to Table for one run. Intermediate results are shared between tables.
 
     ``state`` is the cluster at the horizon.
@@ -40,9 +40,9 @@ class RunTables(Mapping[str, Table]):
 
     def __init__(self, case: Case, timeline: Timeline):
         self.case, self.state, self.timeline = case, timeline.state, timeline
-        self._cache: dict[str, Table] = {}
+        self._cache: dict[str, AnyTable] = {}
 
-    def __getitem__(self, name: str) -> Table:
+    def __getitem__(self, name: str) -> AnyTable:
         if name not in self._cache:
             built = TABLE_BUILDERS[name](self)
             self._cache |= {table.name: table for table in ([built] if isinstance(built, Table) else built)}
@@ -85,16 +85,16 @@ class RunTables(Mapping[str, Table]):
         return node_load(self.timeline, self.case.model, np.array(list(self.sample_times_s.values())))
 
 
-def _incident(run: RunTables) -> Sequence[Table]:
+def _incident(run: RunTables) -> Sequence[AnyTable]:
     """Build the tables of the incident timeline."""
     return incident_tables(run.timeline, run.services, run.quorum, run["unrecovered"], run.health)
 
 
-def _jobs(run: RunTables) -> Sequence[Table]:
+def _jobs(run: RunTables) -> Sequence[AnyTable]:
     return job_tables(run.timeline, run.case.model, run.case.began_unix_s)
 
 
-TABLE_BUILDERS: dict[str, Callable[[RunTables], Table | Sequence[Table]]] = {
+TABLE_BUILDERS: dict[str, Callable[[RunTables], AnyTable | Sequence[AnyTable]]] = {
     "node_losses": lambda run: node_failure_table(run.timeline),
     "degradations": lambda run: degradation_table(run.timeline),
     "incident": _incident,

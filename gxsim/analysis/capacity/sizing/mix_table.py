@@ -1,4 +1,4 @@
-"""The table ``mixes``, in which ``size`` and its checks list the nodes of a plan."""
+"""The table ``mixes``, in which ``size`` and its checks list the nodes of a plan, and the rows that compare plans."""
 
 from __future__ import annotations  # so that users can read signatures without the imports for type checking
 
@@ -28,3 +28,33 @@ class MixRow(Row, frozen=True):
 
 
 MIXES = TableSchema.of(MixRow, "mixes", given_by=("gxsim size",))
+
+
+class ResilienceRow(Row, frozen=True):
+    """With --resilience: the cheapest nodes that survive each failure; empty where none were found."""
+
+    survive: Annotated[str, "The failure after which every pod still fits: none, node, node=2 or zone", "Survives"]
+    nodes: Annotated[int | None, "Total nodes, including existing ones", "Nodes"] = None
+    cost_per_month: Annotated[float | None, "What all of them cost in 730 hours; empty: unknown", "Cost per month"] = (
+        None
+    )
+    nodes_added: Annotated[int | None, "Nodes to add; negative: nodes to remove"] = None
+    cost_added_per_month: Annotated[float | None, "What those cost; negative: what is saved", "Change in cost"] = None
+    currency: Annotated[str, "Of both costs; empty where the prices name none"] = ""
+    mix: Annotated[str, "The shapes to add with their zones, or the names of the nodes to remove", "Plan"] = ""
+    proven: Annotated[bool | None, "Whether no cheaper packing exists; empty: not searched", "Proven"] = None
+    limited_by: Annotated[
+        str, "What prevents fewer nodes: a resource, a scheduler filter, a reserve, loss, or nodes that stay"
+    ] = ""
+    why_not: Annotated[str, "If no plan was found: the failure, a workload that stays Pending, and why"] = ""
+
+
+class ShapePlanRow(Row, frozen=True):
+    """With several --shape options: the nodes to add if only one shape is used, cheapest first."""
+
+    shape: Annotated[str, "The shape as it was given, without its zone and price", "Shape"]
+    nodes: Annotated[int | None, "Nodes to add; empty: no plan was found", "Nodes to add"]
+    cost_per_month: Annotated[float | None, "What they cost in 730 hours; empty: unknown", "Cost per month"]
+    currency: Annotated[str, "Of that cost; empty where the prices name none"]
+    proven: Annotated[bool | None, "Whether no fewer nodes of this shape are enough; empty: no plan", "Proven fewest"]
+    why_not: Annotated[str, "Why no plan was found, or the reserve or target that it misses", "Why not"]

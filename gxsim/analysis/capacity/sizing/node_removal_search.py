@@ -493,9 +493,9 @@ def _describe_new_attach_error(before: ClusterState, after: ClusterState) -> str
 
 def _describe_new_rejection(before: ClusterState, after: ClusterState) -> str:
     """Describe a workload with more rejected pods *after* than *before*, or return an empty string."""
-    missing = {row["workload"]: row["missing"] for row in rejected_pods_table(before).rows()}
-    rows = (row for row in rejected_pods_table(after).rows() if row["missing"] > missing.get(row["workload"], 0))
-    return next((f"admission rejects a pod of {row['workload']} ({row['why']})" for row in rows), "")
+    missing = {row.workload: row.missing for row in rejected_pods_table(before).records()}
+    rows = (row for row in rejected_pods_table(after).records() if row.missing > missing.get(row.workload, 0))
+    return next((f"admission rejects a pod of {row.workload} ({row.why})" for row in rows), "")
 
 
 def _delete_node(state: ClusterState, node: int) -> ClusterState:

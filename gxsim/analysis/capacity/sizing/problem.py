@@ -36,8 +36,9 @@ from gxsim.analysis.capacity.sizing.result import (
 )
 from gxsim.analysis.capacity.sizing.running_cluster import FilledOffers, build_running_case
 from gxsim.analysis.capacity.sizing.spare_nodes import AutoscaledExpansion, StayUpExpansion
-from gxsim.analysis.capacity.sizing.surplus_tables import IDLE_PARTS, NODE_COUNT
+from gxsim.analysis.capacity.sizing.surplus_tables import IDLE_PARTS, NODE_COUNT, NodeCountRow
 from gxsim.analysis.capacity.sizing.unhelped_pods import (
+    BlockedReplacementRow,
     find_blocked_replacements,
     find_control_plane_pods,
     find_lacking_workloads,
@@ -160,7 +161,7 @@ class SizingProblem:
         search = self._search(*self._build_offers(answer.survive))
         return search.find_redundancy_saving(answer.state, answer.addition.counts, answer.survive)
 
-    def find_blocked_replacements(self, answer: Sizing) -> Table | None:
+    def find_blocked_replacements(self, answer: Sizing) -> Table[BlockedReplacementRow] | None:
         """Tabulate the replacements that Terminating pods keep Pending, if the plan *answer* survives failures."""
         if answer.state is None or answer.is_interrupted or answer.lacks_n_minus_1 or not any(answer.survive):
             return None
@@ -721,7 +722,7 @@ class _OfferSearch:
 
 def _defer_node_counts(
     answer: Sizing, ignored: Collection[str], hold: str, *, is_replacement: bool
-) -> tuple[Table, Table]:
+) -> tuple[Table[NodeCountRow], Table[NodeCountRow]]:
     """Return the rows of ``node_count`` for the pools that get the new nodes of *answer*, and for the others.
 
     Each has its own search, so that the screen pays only for the first. For *hold*, see ``SurplusSearch``.
@@ -730,7 +731,7 @@ def _defer_node_counts(
     assert state is not None
     assert addition is not None
 
-    def count(*, has_new_nodes: bool) -> Table:
+    def count(*, has_new_nodes: bool) -> Table[NodeCountRow]:
         cluster = SizedCluster(addition.case, state, state, (), tolerance, ignored, weigh_nodes(state.nodes))
         pools = find_pools(state) if is_replacement else find_enlarged_pools(state, present)
         pools = [pool for pool in pools if (max(pool.nodes) >= present) == has_new_nodes]
@@ -836,10 +837,9 @@ def _build_probe(offers: Offers, stuck: Collection[str]) -> _Probe:
     for pod in (pod for pod in state.pending_pods() if belongs_to_node(state, pod) and not is_on_existing_node[pod]):
         for group in problem.groups:  # a node is useless if its own DaemonSet pods do not fit
             group.allowed[state.pod_ordinal[pod]] = False
-    if not problem.groups and (rejected := next(rejected_pods_table(state).rows(), None)):
-        raise ScenarioError(
-            "size", f"admission rejects all pods, such as those of {rejected['workload']}: {rejected['why']}"
-        )
+    if not problem.groups and (rejected := rejected_pods_table(state).records()):
+        workload, why = rejected[0].workload, rejected[0].why
+        raise ScenarioError("size", f"admission rejects all pods, such as those of {workload}: {why}")
     if not problem.groups:
         raise ScenarioError("size", "the input has no pods that could run on other nodes; give manifests or a snapshot")
     names = sorted(map(state.pod_key, gated))

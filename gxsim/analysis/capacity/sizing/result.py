@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 import numpy as np
 from msgspec import Struct, structs
 
-from gxsim.analysis.base.fix_table import FIXES
+from gxsim.analysis.base.fix_table import FIXES, FixRow
 from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.capacity.demand import RequestTotal
@@ -24,7 +24,7 @@ from gxsim.analysis.capacity.requests.request_holds import HoldReason
 from gxsim.analysis.capacity.sizing.limit import SizeLimit, surviving_nodes
 from gxsim.analysis.capacity.sizing.load_changes import LoadChanges
 from gxsim.analysis.capacity.sizing.mix_search import MixSearchResult
-from gxsim.analysis.capacity.sizing.mix_table import MIXES, MixRow
+from gxsim.analysis.capacity.sizing.mix_table import MIXES, MixRow, ResilienceRow, ShapePlanRow
 from gxsim.analysis.capacity.sizing.surplus_tables import NODE_COUNT, IdlePartRow, NodeCountRow, charge_large_pods
 from gxsim.analysis.capacity.spare_replicas import RedundancySaving
 from gxsim.analysis.failures.after.final_state import FinalState
@@ -54,7 +54,7 @@ from gxsim.loader.nodes.machine_types import machine_type_of
 from gxsim.loader.nodes.prices import HOURS_PER_MONTH, Price, checked_price, monthly_cost
 from gxsim.model.base.assumptions import NamedAssumption
 from gxsim.model.base.notes import LEFT_OUT, Action, Note
-from gxsim.model.base.table import Row, Table, TableSchema
+from gxsim.model.base.table import AnyTable, Row, Table, TableSchema
 from gxsim.model.k8s.node import ARCH, Node, zone_of
 from gxsim.model.spec.expectation import Expectation
 from gxsim.simulation.results.overloads import Bottleneck
@@ -285,9 +285,9 @@ class Sizing(CommandResult):
     verification: SavingVerification | None = field(default=None, repr=False)
     load_factors: tuple[float, float] | None = None
     currencies: tuple[str, ...] = ()
-    resilience: Table | None = None
+    resilience: Table[ResilienceRow] | None = None
     levels: Mapping[str, Sizing] = field(default_factory=dict, repr=False)
-    shape_plans: Table | None = None
+    shape_plans: Table[ShapePlanRow] | None = None
     reserve_check: ReserveCheck = field(default=ReserveCheck(), repr=False, compare=False)
     hidden_pools: tuple[ReserveLevel, ...] = field(default=(), repr=False, compare=False)
     case: Case | None = field(default=None, repr=False, compare=False)  # the input, before any change
@@ -312,7 +312,7 @@ class Sizing(CommandResult):
     pending_pods: Table[PendingWorkloadRow] = field(default_factory=lambda: PENDING_PODS.build(()))
     pending_fix: Proposal | None = None
     waits_for_new_node: bool = False
-    fixes: Table = field(default_factory=lambda: FIXES.build(()), repr=False, compare=False)
+    fixes: Table[FixRow] = field(default_factory=lambda: FIXES.build(()), repr=False, compare=False)
 
     @property
     def plans_nodes(self) -> bool:
@@ -363,7 +363,7 @@ class Sizing(CommandResult):
         return FinalState(case=case, state=self.state, when="with the plan", case_before=self.case, notes=self.notes)
 
     @property
-    def tables(self) -> Mapping[str, Table]:
+    def tables(self) -> Mapping[str, AnyTable]:
         further = (
             self.devices,
             self.load_changes.table if self.load_changes else None,

@@ -11,11 +11,13 @@ from gxsim.analysis.base.runs.failures import Failure
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.failures.outage.effects import Effect, MissingPods
 from gxsim.analysis.failures.outage.impact import Impact, is_route, worst_verdict
+from gxsim.analysis.failures.outage.races import RaceRow
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.cluster import SCALABLE_KINDS
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE, GROUP, SERVICE
 from gxsim.simulation.dependencies.outages import CALLED_KINDS
 from gxsim.simulation.results.health import FailingRow
+from gxsim.simulation.results.node_pools import PoolTables
 
 # Values of the column ``loss``.
 ONE_NODE, TWO_NODES, ZONES, REGIONS, SPOT_POOLS = "1 node", "2 nodes", "zone", "region", "spot"
@@ -48,7 +50,7 @@ class Damage:
     has_preemption: bool = False
     lacks_room: bool = False  # see ``Competition``
     is_contested: bool = False  # likewise
-    races: Table | None = None  # if the outcome depends on the scheduling order, of which this is the worst
+    races: Table[RaceRow] | None = None  # if the outcome depends on the scheduling order, of which this is the worst
     pod_order: int | None = None  # the number of that order
     metrics: Mapping[str, Any] = field(default_factory=dict)  # from the sweep's ``measure``, if simulated
 
@@ -88,9 +90,9 @@ class Damage:
         return tuple(self.metrics.get("failing", ()))
 
     @property
-    def pool_tables(self) -> tuple[Table, ...]:
+    def pool_tables(self) -> PoolTables:
         """The tables ``new_nodes`` and ``pool_refusals``, if they were measured in a cluster with node pools."""
-        return tuple(self.metrics.get("pool_tables", ()))
+        return self.metrics.get("pool_tables", ())
 
     @property
     def kind(self) -> str:

@@ -39,7 +39,7 @@ from gxsim.analysis.inputs.input_summary import InputSummary
 from gxsim.kube.state import PENDING
 from gxsim.model.base.notes import UNSEEN_PODS, Action, Gap
 from gxsim.model.base.object_ref import CLUSTER, ObjectRef
-from gxsim.model.base.table import Row, Table, TableSchema
+from gxsim.model.base.table import AnyTable, Row, TableSchema
 from gxsim.model.spec.suite import Disruption
 from gxsim.simulation.dependencies.graph import SERVICE
 from gxsim.simulation.reasons import Reason, ReasonCode
@@ -376,7 +376,7 @@ class Assessment:
             if application in judged or any(find_target(application, kind) for kind in self.kinds)
         ]
 
-    def tables(self) -> list[Table]:
+    def tables(self) -> list[AnyTable]:
         """Build the table ``applications``, and ``exceptions`` if the suite has any."""
         rows = (self._build_row(application, kind) for application in self.applications for kind in self.kinds)
         exceptions = [self.judge.exceptions.table()] if self.judge.suite.exceptions else []

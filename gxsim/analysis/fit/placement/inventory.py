@@ -10,6 +10,7 @@ from functools import cache
 from typing import Annotated, Any, NamedTuple
 
 import numpy as np
+from msgspec import structs
 from numpy.typing import NDArray
 
 from gxsim.analysis.fit.placement.cost import COST
@@ -57,7 +58,7 @@ from gxsim.kube.state.volume_nodes import volume_nodes
 from gxsim.loader.nodes.machine_types import machine_type_of
 from gxsim.loader.nodes.unknown_sizes import has_made_up_size
 from gxsim.loader.usage.table import list_common_times_s, sum_over_pods
-from gxsim.model.base.table import Column, Row, Table, TableSchema
+from gxsim.model.base.table import AnyTable, Column, Row, Table, TableSchema
 from gxsim.model.k8s.cluster import SCALABLE_KINDS
 from gxsim.model.k8s.metrics import TYPICAL_POD, ContainerUsage, CpuSeries, MetricSeries
 from gxsim.model.k8s.node import Node
@@ -67,7 +68,7 @@ from gxsim.util.nested_fields import mapping_at
 
 PRIORITY = Column("priority", int, "The priority of a pod, from its PriorityClass")
 QOS = Column("qos", str, "The QoS class of a pod: Guaranteed, Burstable or BestEffort")
-NODES = TableSchema(
+NODES = TableSchema[Row](
     "nodes",
     "Each node, with what it offers, what its pods request and what is left",
     (
@@ -108,7 +109,7 @@ NODES = TableSchema(
     ),
     GIVEN_BY,
 )
-WORKLOADS = TableSchema(
+WORKLOADS = TableSchema[Row](
     "workloads",
     "Each workload and each pod without one, with the sums over its pods",
     (
@@ -138,7 +139,7 @@ WORKLOADS = TableSchema(
     ),
     GIVEN_BY,
 )
-ALL_PODS = TableSchema(
+ALL_PODS = TableSchema[Row](
     "pods",
     "Each pod, its node and its size; Pending pods first",
     (
@@ -271,21 +272,21 @@ def list_workload_pods(state: ClusterState) -> list[ListedWorkload]:
     return workloads
 
 
-def node_table(placed: Placed) -> Table:
+def node_table(placed: Placed) -> Table[Row]:
     """Build the ``nodes`` table with the status, requests, free capacity and cost of each node."""
     state, resources, rows = placed.state, PodResources(placed), []
     pools = group_nodes(state, Grouping())
     volume_limits = {csi_node.name: csi_node.limits for csi_node in state.cluster.csi_nodes}
-    for index, (node, row) in enumerate(zip(state.nodes, placed.nodes().rows(), strict=True)):
+    for index, (node, row) in enumerate(zip(state.nodes, placed.nodes().records(), strict=True)):
         pods, cost = resources.pods_by_node[index], resources.node_costs[index]
         is_ready = bool(state.node_ready[index] == READY)
-        limits = _measure_limits(state, index, row["pods"], resources.extended)
+        limits = _measure_limits(state, index, row.pods, resources.extended)
         limits["attachments"] = _measure_attachments(state, pods, volume_limits.get(node.name, {}))
         if has_made_up_size(node):
             limits = {name: limit._replace(allocatable=None) for name, limit in limits.items()}
         rows.append(
-            resources.total(pods)
-            | row
+            resources.total(pods).list_cells()
+            | structs.asdict(row)
             | _list_limit_cells(limits, is_ready=is_ready)
             | {
                 "zone": node.labels.get(ZONE, ""),
@@ -342,10 +343,10 @@ def _list_limit_cells(limits: Mapping[str, NodeLimit], *, is_ready: bool) -> Cel
     return cells | {"fullest": fullest, "fullest_percent": percents.get(fullest)}
 
 
-def pod_table(placed: Placed) -> Table:
+def pod_table(placed: Placed) -> Table[Row]:
     """Build the ``pods`` table with the node, requests and usage of each pod."""
     resources, get_class_cells = PodResources(placed), cache(_list_class_cells)
-    rows = [row | get_class_cells(placed.state.template_of(pod)) for pod, row in resources.pods.items()]
+    rows = [resources.list_cells(pod) | get_class_cells(placed.state.template_of(pod)) for pod in resources.pods]
     return resources.table(ALL_PODS, rows)
 
 
@@ -353,7 +354,7 @@ def _list_class_cells(template: PodTemplate) -> Cells:
     return {"priority": template.priority, "qos": qos_class(template.manifest.get("spec", {}))}
 
 
-def workload_table(placed: Placed) -> Table:
+def workload_table(placed: Placed) -> Table[Row]:
     """Build the ``workloads`` table with totals over each workload's pods. Workloads without pods are included."""
     state, resources, rows = placed.state, PodResources(placed), []
     allowed = {pdb.key: pdb.disruptions_allowed for pdb in pdbs_with_current_status(state)}
@@ -371,13 +372,13 @@ def workload_table(placed: Placed) -> Table:
                 "pending": int((state.pod_node[pods] == PENDING).sum()),
                 "nodes": _count_nodes(state, pods),
                 "namespace": template.namespace,
-                "labels": _shared_labels([resources.pods[pod]["labels"] for pod in pods]),
+                "labels": _shared_labels([state.template_of(pod).labels for pod in pods]),
                 "pod_cpu_milli": template.requests.get("cpu", 0),
                 "pod_memory_bytes": template.requests.get("memory", 0),
                 "min_replicas": min((hpa.min_replicas for hpa in hpas), default=None),
                 "max_replicas": max((hpa.max_replicas for hpa in hpas), default=None),
                 "schedule": cron.schedule if cron else "",
-                **resources.total(pods),
+                **resources.total(pods).list_cells(),
                 **_list_class_cells(template),
                 **_list_pdb_cells(state, workload, allowed),
             }
@@ -396,7 +397,7 @@ def _list_pdb_cells(state: ClusterState, workload: ListedWorkload, allowed: Mapp
     return {"pdb": ", ".join(keys), "disruptions_allowed": 0 if is_blocked else fewest}
 
 
-def _shared_labels(labels: list[Labels]) -> Labels:
+def _shared_labels(labels: Sequence[Mapping[str, str]]) -> Labels:
     first, *others = labels or [Labels()]
     return Labels({key: value for key, value in first.items() if all(other.get(key) == value for other in others)})
 
@@ -571,7 +572,7 @@ def _sample(series: MetricSeries | None, times_s: NDArray[np.float64]) -> NDArra
     return np.interp(times_s, series.times_s.round(), series.values, left=np.nan, right=np.nan)
 
 
-CLUSTER_TABLES: Mapping[str, Callable[[Placed], Table]] = {
+CLUSTER_TABLES: Mapping[str, Callable[[Placed], AnyTable]] = {
     "nodes": node_table,
     "workloads": workload_table,
     "pods": pod_table,

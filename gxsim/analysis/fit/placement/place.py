@@ -10,7 +10,7 @@ from typing import Annotated
 
 import numpy as np
 
-from gxsim.analysis.base.fix_table import Fix, Label, defer_fixes
+from gxsim.analysis.base.fix_table import Fix, FixRow, Label, defer_fixes
 from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.state.initial_state import build_initial_state, tie_breaker
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
@@ -44,7 +44,7 @@ from gxsim.loader.load_options import LoadOptions
 from gxsim.loader.nodes.node_shape import EXAMPLE
 from gxsim.loader.nodes.unknown_sizes import require_node_sizes
 from gxsim.model.base.notes import Action, Gap
-from gxsim.model.base.table import Row, Table, TableSchema
+from gxsim.model.base.table import AnyTable, Row, Table, TableSchema
 from gxsim.model.k8s.names import is_in_namespace
 from gxsim.simulation.reasons.broken_components import explain_stopped_component
 from gxsim.simulation.reasons.reason import Reason
@@ -100,12 +100,12 @@ class Placed(CommandResult):
     namespace: str = ""  # the one that ``verdict`` is about, or empty for all
 
     @property
-    def tables(self) -> Mapping[str, Table]:
+    def tables(self) -> Mapping[str, AnyTable]:
         devices = build_device_table(self.state)
         return tables_by_name(self.pods(), self.nodes(), self.refused(), *([devices] if devices else []), self.fixes)
 
     @property
-    def fixes(self) -> Table:
+    def fixes(self) -> Table[FixRow]:
         """The advice on the pods of ``namespace`` that have no node or no volume."""
         return defer_fixes(
             lambda: [*_advise_on_placement(self, self.namespace), *list_gap_needs(self.summary_in(self.namespace))]

@@ -5,6 +5,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 import numpy as np
+from msgspec import Struct, structs
 
 from gxsim.analysis.fit.placement.cost import COST, summarise_cost
 from gxsim.analysis.fit.placement.devices import ACCELERATOR
@@ -12,7 +13,7 @@ from gxsim.analysis.fit.placement.grouping import Grouping, group_nodes, name_ab
 from gxsim.analysis.fit.placement.place import PODS_PLACED, Placed
 from gxsim.kube.demand.loaded_usage import LoadedUsage
 from gxsim.kube.state import CPU, MEMORY, PENDING, ClusterState
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Column, Row, Table, TableSchema
 
 Cells = dict[str, Any]
 GIVEN_BY = ("gxsim.cluster",)
@@ -43,7 +44,7 @@ POD_COST = (
     ),
     COST["currency"],
 )
-RESOURCES = TableSchema(
+RESOURCES = TableSchema[Row](
     "resources",
     "Each pod, and the unrequested rest of each node; the costs add up to that of the nodes",
     (
@@ -68,11 +69,30 @@ class Labels(dict[str, str]):
         return hash(frozenset(self.items()))
 
 
+class PodAmounts(Struct, frozen=True, kw_only=True):
+    """What one or several pods request, use and cost. The columns of the same names say what None means."""
+
+    requests_cpu_milli: int
+    requests_memory_bytes: int
+    requests_extended: Mapping[str, int]
+    limits_cpu_milli: int | None
+    limits_memory_bytes: int | None
+    usage_cpu_milli: int | None
+    usage_memory_bytes: int | None
+    cost_per_month: float | None
+    currency: str
+
+    def list_cells(self) -> Cells:
+        """Return the amounts by column name."""
+        return structs.asdict(self) | {f"requests_{name}": amount for name, amount in self.requests_extended.items()}
+
+
 class PodResources:
     """The requests, limits, usage and cost of the pods of a placed cluster.
 
-    ``pods`` has a row for each pod that is Pending or holds resources, by its index. ``extended`` names the extended
-    resources that a node offers or a pod requests. ``priced`` lists the resources that share the price of a node.
+    ``pods`` and ``amounts`` have each pod that is Pending or holds resources, by its index. ``extended`` names the
+    extended resources that a node offers or a pod requests. ``priced`` lists the resources that share the price of a
+    node.
     """
 
     def __init__(self, placed: Placed):
@@ -80,84 +100,93 @@ class PodResources:
         is_present = state.allocatable.any(axis=0) | state.template_requests.any(axis=0)
         present = (state.resources[column] for column in np.flatnonzero(is_present))
         self.extended = [name for name in present if "/" in name or name.startswith("hugepages-")]
-        self._requests = {"requests_cpu_milli": CPU, "requests_memory_bytes": MEMORY}
-        self._requests |= {f"requests_{name}": state.resources.index(name) for name in self.extended}
+        self._extended_columns = {name: state.resources.index(name) for name in self.extended}
         self.node_costs = [summarise_cost([node]) for node in state.nodes]
         self.priced = [CPU, MEMORY, *(i for i, name in enumerate(state.resources) if ACCELERATOR.fullmatch(name))]
         self._usage = LoadedUsage(placed.case.model.usage)
         indices = {state.pod_key(pod): pod for pod in np.flatnonzero(state.pod_exists).tolist()}
-        self.pods = {indices[row["pod"]]: row | self._pod_cells(indices[row["pod"]]) for row in placed.pods().rows()}
+        self.pods = {indices[row.pod]: row for row in placed.pods().records()}
+        self.amounts = {pod: self._measure(pod) for pod in self.pods}
         self.pods_by_node = defaultdict[int, list[int]](list)
         for pod in self.pods:
             self.pods_by_node[int(state.pod_node[pod])].append(pod)
 
-    def table(self, schema: TableSchema, rows: Sequence[Mapping[str, Any]]) -> Table:
+    def table(self, schema: TableSchema[Row], rows: Sequence[Cells]) -> Table[Row]:
         """Build a table of those cells of *rows* that *schema* declares, with columns for each extended resource."""
         schema = schema.for_each(RESOURCE, self.extended)
         return schema.table({column.name: row[column.name] for column in schema.columns} for row in rows)
 
-    def total(self, pods: Sequence[int]) -> Cells:
-        """Sum the rows of *pods*. Usage is None unless known for all running pods, and cost unless known for all."""
-        rows = [self.pods[pod] for pod in pods]
-        running = [self.pods[pod] for pod in pods if self._is_running(pod)]
-        cells: Cells = {name: sum(row[name] for row in rows) for name in self._requests}
-        for column in LIMITS:
-            cells[column.name] = sum(row[column.name] or 0 for row in rows) or None
-        for column in USAGE:
-            amounts = [row[column.name] for row in running]
-            cells[column.name] = sum(amounts) if amounts and None not in amounts else None
-        costs = [row["cost_per_month"] for row in rows]
-        currencies = {row["currency"] for row in rows if row["node"]}
-        is_priced = None not in costs and len(currencies) <= 1
-        cells["cost_per_month"] = float(sum(costs)) if is_priced else None
-        cells["currency"] = min(currencies, default="") if is_priced else ""
-        return cells
+    def list_cells(self, pod: int) -> Cells:
+        """Return what the tables ``pods`` and ``resources`` say about *pod*."""
+        template, is_ready = self._state.template_of(pod), bool(self._state.pod_ready[pod])
+        cells = {"namespace": template.namespace, "labels": Labels(template.labels), "ready": is_ready}
+        return structs.asdict(self.pods[pod]) | self.amounts[pod].list_cells() | cells
+
+    def total(self, pods: Sequence[int]) -> PodAmounts:
+        """Sum *pods*. Usage is None unless known for all running pods, and cost unless known for all."""
+        rows = [self.amounts[pod] for pod in pods]
+        running = [self.amounts[pod] for pod in pods if self._is_running(pod)]
+        cpu_milli = [row.usage_cpu_milli for row in running if row.usage_cpu_milli is not None]
+        memory_bytes = [row.usage_memory_bytes for row in running if row.usage_memory_bytes is not None]
+        costs = [row.cost_per_month for row in rows if row.cost_per_month is not None]
+        currencies = {self.amounts[pod].currency for pod in pods if self.pods[pod].node}
+        is_priced = len(costs) == len(rows) and len(currencies) <= 1
+        return PodAmounts(
+            requests_cpu_milli=sum(row.requests_cpu_milli for row in rows),
+            requests_memory_bytes=sum(row.requests_memory_bytes for row in rows),
+            requests_extended={name: sum(row.requests_extended[name] for row in rows) for name in self.extended},
+            limits_cpu_milli=sum(row.limits_cpu_milli or 0 for row in rows) or None,
+            limits_memory_bytes=sum(row.limits_memory_bytes or 0 for row in rows) or None,
+            usage_cpu_milli=sum(cpu_milli) if 0 < len(cpu_milli) == len(running) else None,
+            usage_memory_bytes=sum(memory_bytes) if 0 < len(memory_bytes) == len(running) else None,
+            cost_per_month=float(sum(costs)) if is_priced else None,
+            currency=min(currencies, default="") if is_priced else "",
+        )
 
     def idle_cost(self, node: int) -> float | None:
         """Return the part of the monthly cost of *node* that no pod's requests account for, or None without a price."""
         cost = self.node_costs[node].cost_per_month
         if cost is None:
             return None
-        return float(max(0.0, cost - sum(self.pods[pod]["cost_per_month"] for pod in self.pods_by_node[node])))
+        return float(max(0.0, cost - sum(self.amounts[pod].cost_per_month or 0 for pod in self.pods_by_node[node])))
 
     def _is_running(self, pod: int) -> bool:
         """Return False also on a node that is down, whose pods the API server still lists as Running."""
         return bool(self._state.pod_running[pod]) and not name_absence(self._state, int(self._state.pod_node[pod]))
 
-    def _pod_cells(self, pod: int) -> Cells:
+    def _measure(self, pod: int) -> PodAmounts:
         state = self._state
         template, requests = state.template_of(pod), state.requests_of(pod)
         usage = self._usage.for_pod(state, pod) if self._is_running(pod) else None
-        cells = {
-            "namespace": template.namespace,
-            "labels": Labels(template.labels),
-            "ready": bool(state.pod_ready[pod]),
-            **{name: int(requests[column]) for name, column in self._requests.items()},
-            "limits_cpu_milli": template.limits.get("cpu"),
-            "limits_memory_bytes": template.limits.get("memory"),
-            "usage_cpu_milli": usage.cpu_milli if usage else None,
-            "usage_memory_bytes": usage.memory_bytes if usage else None,
-            "cost_per_month": 0.0,
-            "currency": "",
-        }
+        cost: float | None = 0.0
+        currency = ""
         if (node := int(state.pod_node[pod])) != PENDING:
-            cost = self.node_costs[node].cost_per_month
-            cells["cost_per_month"] = None if cost is None else cost * _share_of_node(state, pod, self.priced)
-            cells["currency"] = self.node_costs[node].currency
-        return cells
+            price, currency = self.node_costs[node].cost_per_month, self.node_costs[node].currency
+            cost = None if price is None else price * _share_of_node(state, pod, self.priced)
+        return PodAmounts(
+            requests_cpu_milli=int(requests[CPU]),
+            requests_memory_bytes=int(requests[MEMORY]),
+            requests_extended={name: int(requests[column]) for name, column in self._extended_columns.items()},
+            limits_cpu_milli=template.limits.get("cpu"),
+            limits_memory_bytes=template.limits.get("memory"),
+            usage_cpu_milli=usage.cpu_milli if usage else None,
+            usage_memory_bytes=usage.memory_bytes if usage else None,
+            cost_per_month=cost,
+            currency=currency,
+        )
 
 
-def resource_table(placed: Placed) -> Table:
+def resource_table(placed: Placed) -> Table[Row]:
     """Build the ``resources`` table. An idle row has no requests, so that sums of requests stay right."""
     resources = PodResources(placed)
     idle = (
-        resources.total([])
+        resources.total([]).list_cells()
         | {"namespace": IDLE, "workload": IDLE, "kind": "", "pod": "", "node": node.name, "labels": Labels()}
         | {"cost_per_month": resources.idle_cost(index), "currency": resources.node_costs[index].currency}
         for index, node in enumerate(placed.state.nodes)
     )
     pools = {placed.state.nodes[node].name: pool for node, pool in group_nodes(placed.state, Grouping()).items()}
-    rows = [row | {"pool": pools.get(row["node"], "")} for row in (*resources.pods.values(), *idle)]
+    rows = [row | {"pool": pools.get(row["node"], "")} for row in (*map(resources.list_cells, resources.pods), *idle)]
     return resources.table(RESOURCES, rows)
 
 

@@ -1,22 +1,33 @@
 """Compare the totals of two placements, group by group, and sum the pods that move between groups of nodes."""
 
 from collections import Counter
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from typing import Annotated
 
 import numpy as np
+from msgspec import structs
 
 from gxsim.analysis.fit.placement.grouping import PENDING_GROUP, Grouping, group_nodes, parse_grouping
 from gxsim.analysis.fit.placement.place import Placed
-from gxsim.analysis.fit.placement.resource_table import IDLE, RESOURCE, Cells
-from gxsim.analysis.fit.placement.totals import TOTALS, CapacityTotals, rank_absence, sort_groups, sum_capacity
+from gxsim.analysis.fit.placement.resource_table import IDLE, RESOURCE
+from gxsim.analysis.fit.placement.totals import (
+    TOTALS,
+    CapacityTotals,
+    GroupChange,
+    GroupMoveRow,
+    TotalsRow,
+    rank_absence,
+    sort_groups,
+    sum_capacity,
+)
 from gxsim.kube.state import PENDING, ClusterState, pod_workload_key, pod_workload_kind
 from gxsim.model.base.table import Column, Row, Table, TableSchema
 
 GIVEN_BY = tuple(f"gxsim {command} --by" for command in ("lose", "drain", "whatif", "diff", "size", "run"))
 KEYS = ("by", "group", "subgroup")
+COUNTS = ("nodes", "pods", "allocatable_", "requests_", "cordoned_")  # how the names of such columns start
 SIDES = {"old": "before", "new": "after"}
-TOTALS_CHANGE = TableSchema(
+TOTALS_CHANGE = TableSchema[Row](
     "totals_change",
     "The table totals before and after a failure or a change",
     (
@@ -30,17 +41,6 @@ TOTALS_CHANGE = TableSchema(
     ),
     GIVEN_BY,
 )
-
-
-class GroupMoveRow(Row, frozen=True):
-    """Pods that have moved, by the first key that is of nodes, or else by pool."""
-
-    old: Annotated[str, f"The group of the node that they left; {PENDING_GROUP}: they had none", "From"]
-    new: Annotated[str, f"The group of the node of their replacements; {PENDING_GROUP}: these have none", "To"]
-    pods: Annotated[int, "Their number", "Pods moved"]
-    to_new_nodes: Annotated[int, "Those of them on nodes that did not exist before", "To new nodes"]
-
-
 MOVES_BY_GROUP = TableSchema.of(GroupMoveRow, "moves_by_group", given_by=GIVEN_BY)
 
 
@@ -55,9 +55,12 @@ def compare_capacity(
     old, new = (sum_capacity(placed, grouping, namespace) for placed in (before, after))
     if sort_by in new.totals.columns:
         sort_by = f"new_{sort_by}"
+    changes, extended = join_totals(old.totals, new.totals), _list_extended(old.totals, new.totals)
+    changes = sort_groups(changes, _tabulate_changes(changes, extended), sort_by)
     return replace(
         new,
-        totals_change=sort_groups(join_totals(old.totals, new.totals), sort_by),
+        changes=changes,
+        totals_change=_tabulate_changes(changes, extended),
         moves_by_group=sum_moves(before.state, after.state, grouping.node_key or Grouping(), namespace),
         before=old,
         when=when,
@@ -65,31 +68,55 @@ def compare_capacity(
     )
 
 
-def join_totals(old: Table, new: Table) -> Table:
-    """Build the table ``totals_change``. A group that one side lacks has no pods there, and no nodes."""
-    sides = {"new": new, "old": old}
-    rows: dict[tuple[str, str], Cells] = {}
-    for side, table in sides.items():
-        for row in table.rows():
-            joined = rows.setdefault((row["group"], row["subgroup"]), {name: row[name] for name in KEYS})
-            joined |= {f"{side}_{name}": value for name, value in row.items()}
-    plain = TOTALS.for_each(RESOURCE, ())
-    names = dict.fromkeys(name for table in sides.values() for name in table.columns)
-    added = (name for name in names if name not in (column.name for column in plain.columns))
-    schema = TOTALS_CHANGE.for_each(RESOURCE, dict.fromkeys(name.partition("_")[2] for name in added))
-    groups = list(dict.fromkeys(group for group, _ in rows))
-    ordered = sorted(rows.values(), key=lambda row: (rank_absence(row), groups.index(row["group"])))
-    return schema.table({column.name: _read_cell(row, column.name) for column in schema.columns} for row in ordered)
+def join_totals(old: Table[TotalsRow], new: Table[TotalsRow]) -> list[GroupChange]:
+    """Pair the rows of each group. A group that one side lacks has no pods there, and no nodes."""
+    before, after = ({(row.group, row.subgroup): row for row in table.records()} for table in (old, new))
+    changes, extended = [], _list_extended(old, new)
+    for key in after | before:
+        old_row, new_row = before.get(key) or _empty_group(after[key]), after.get(key) or _empty_group(before[key])
+        changes.append(GroupChange(*key, _widen(old_row, new_row, extended), _widen(new_row, old_row, extended)))
+    groups = list(dict.fromkeys(change.group for change in changes))
+    return sorted(changes, key=lambda change: (rank_absence(change), groups.index(change.group)))
 
 
-def _read_cell(row: Cells, name: str) -> object:
-    """Return a cell of a joined *row*. On the side that lacks the group, a count is 0, and usage and cost are empty."""
-    if name in row:
-        return row[name]
-    side, _, column = name.partition("_")
-    other = row.get(f"{'new' if side == 'old' else 'old'}_{column}")
-    is_count = column.startswith(("nodes", "pods", "allocatable_", "requests_", "cordoned_"))
-    return 0 if is_count and other is not None and row["group"] != IDLE else None
+def _list_extended(old: Table[TotalsRow], new: Table[TotalsRow]) -> list[str]:
+    return list(dict.fromkeys(column.key for table in (new, old) for column in table.schema.columns if column.key))
+
+
+def _empty_group(other: TotalsRow) -> TotalsRow:
+    """Stand in for a group that only the *other* side has. Its counts are 0, and its usage and cost are empty."""
+    cells = {
+        column.attribute: _zero(other, column.reader(other)) if column.name.startswith(COUNTS) else None
+        for column in TOTALS.for_each(RESOURCE, ()).columns
+        if column.type is not str
+    }
+    return structs.replace(other, **cells, allocatable_extended={}, requests_extended={})
+
+
+def _widen(row: TotalsRow, other: TotalsRow, extended: Sequence[str]) -> TotalsRow:
+    """Give *row* each of the *extended* resources, of which some may exist only on the *other* side."""
+
+    def fill(amounts: Mapping[str, int | None], others: Mapping[str, int | None]) -> dict[str, int | None]:
+        return {name: amounts.get(name, _zero(row, others.get(name))) for name in extended}
+
+    return structs.replace(
+        row,
+        allocatable_extended=fill(row.allocatable_extended, other.allocatable_extended),
+        requests_extended=fill(row.requests_extended, other.requests_extended),
+    )
+
+
+def _zero(row: TotalsRow, other_count: int | None) -> int | None:
+    return None if other_count is None or row.group == IDLE else 0
+
+
+def _tabulate_changes(changes: Sequence[GroupChange], extended: Sequence[str]) -> Table[Row]:
+    totals, schema = TOTALS.for_each(RESOURCE, extended), TOTALS_CHANGE.for_each(RESOURCE, extended)
+    old, new = totals.build(change.old for change in changes), totals.build(change.new for change in changes)
+    cells = {name: new.columns[name] for name in KEYS}
+    for side, table in zip(SIDES, (old, new), strict=True):
+        cells |= {f"{side}_{name}": values for name, values in table.columns.items()}
+    return Table(schema, {column.name: cells[column.name] for column in schema.columns})
 
 
 def sum_moves(before: ClusterState, after: ClusterState, key: Grouping, namespace: str = "") -> Table[GroupMoveRow]:

@@ -4,7 +4,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from math import inf
-from typing import Annotated
+from typing import Annotated, Any
 
 from gxsim.analysis.base.change import format_options
 from gxsim.analysis.base.fix_table import Fix, Label, list_fixes, select_fixes
@@ -23,13 +23,14 @@ from gxsim.analysis.fixes.remediation.recovery_actions import (
     RECOVERY_ACTIONS,
     OutageObject,
     OutageObjectKind,
+    RecoveryActionRow,
     find_failed_hosts,
     is_stranded,
     recovery_actions_table,
 )
 from gxsim.loader.case import Case
 from gxsim.model.base.object_ref import ObjectRef
-from gxsim.model.base.table import Joined, Row, Table, TableSchema
+from gxsim.model.base.table import AnyTable, Joined, Row, Table, TableSchema
 from gxsim.model.k8s.names import is_in_namespace
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.propagation import FAILS
@@ -61,7 +62,7 @@ ADVICE = TableSchema.of(AdviceRow, "advice", given_by=("gxsim lose", "gxsim run"
 
 
 @dataclass(frozen=True, kw_only=True, eq=False)
-class AdviceTables(Mapping[str, Table]):
+class AdviceTables(Mapping[str, AnyTable]):
     """The tables ``advice`` and ``recovery_actions`` for one run, computed when their cells are first read.
 
     Attributes
@@ -94,15 +95,15 @@ class AdviceTables(Mapping[str, Table]):
     left_out: Collection[str] = ()
     is_drain: bool = False
     is_upgrade: bool = False
-    _cache: dict[str, Table] = field(default_factory=dict, init=False)
+    _cache: dict[str, AnyTable] = field(default_factory=dict, init=False)
 
-    def __getitem__(self, name: str) -> Table:
-        schema = dict[str, TableSchema]({ADVICE.name: ADVICE, RECOVERY_ACTIONS.name: RECOVERY_ACTIONS})[name]
+    def __getitem__(self, name: str) -> AnyTable:
+        schema = dict[str, TableSchema[Any]]({ADVICE.name: ADVICE, RECOVERY_ACTIONS.name: RECOVERY_ACTIONS})[name]
         if not self._subjects:
             return schema.build(())
         return self._cache[name] if name in self._cache else schema.deferred(lambda: self._build(name))
 
-    def _build(self, name: str) -> Table:
+    def _build(self, name: str) -> AnyTable:
         if name not in self._cache:
             with step(SIMULATE, "advice"):
                 self._cache[name] = self._advice() if name == ADVICE.name else self._recovery_actions()
@@ -180,7 +181,7 @@ class AdviceTables(Mapping[str, Table]):
             impact_class=outages.impact_class(subject, self._classifier),
         )
 
-    def _recovery_actions(self) -> Table:
+    def _recovery_actions(self) -> Table[RecoveryActionRow]:
         """Build the table ``recovery_actions``.
 
         Ongoing outages are simulated without further faults, and regardless of the budget.
@@ -208,7 +209,7 @@ class AdviceTables(Mapping[str, Table]):
         return Table.stacked(tables)
 
 
-def with_fixes(advice: Mapping[str, Table], fixes: LazyFixes) -> Mapping[str, Table]:
+def with_fixes(advice: Mapping[str, AnyTable], fixes: LazyFixes) -> Mapping[str, AnyTable]:
     """Return the ``advice`` attribute of a result as a view of its *fixes*."""
     return replace(advice, fixes=fixes) if isinstance(advice, AdviceTables) else advice
 

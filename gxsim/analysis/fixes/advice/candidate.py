@@ -11,7 +11,7 @@ from gxsim.analysis.failures.outage.comparison import DOWNTIME_NOISE_S
 from gxsim.analysis.fixes.remediation.fixes import TOPOLOGY_KEYS, group_by_workload
 from gxsim.analysis.fixes.remediation.proposal import Proposal
 from gxsim.analysis.fixes.remediation.remedy import Remedy
-from gxsim.model.base.table import Table
+from gxsim.model.base.table import AnyTable
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.remedy_entry import NO_FAILOVER
 from gxsim.util.sentences import Aside, NamedNode, Sentence, join_sentences, list_parts
@@ -106,7 +106,7 @@ def choose_label(proposal: Proposal) -> Label:
     return Label.NEEDS if proposal.remedy.facts.asks_for_input else Label.TO_DO
 
 
-def read_measure(measure: Measure, tables: Mapping[str, Table]) -> float | None:
+def read_measure(measure: Measure, tables: Mapping[str, AnyTable]) -> float | None:
     """Return the value of *measure* in *tables*, or None if one of its rows is undecided."""
     rows = measure.select_rows(tables)
     if not measure.column:

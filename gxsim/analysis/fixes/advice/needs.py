@@ -6,7 +6,7 @@ These rows of the table ``fixes`` take no trial, so a report may ask for those o
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
-from gxsim.analysis.base.fix_table import Fix, build_need, defer_fixes, list_fixes
+from gxsim.analysis.base.fix_table import Fix, FixRow, build_need, defer_fixes, list_fixes
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.failures.outage.effects import Effect, Pauses
 from gxsim.analysis.failures.outage.impact import Impact, is_route
@@ -43,13 +43,13 @@ class DependencyNeed(NamedTuple):
 
 
 def with_needs(
-    fixes: Table,
+    fixes: Table[FixRow],
     beginning: InputSummary | None,
     assessment: Assessment | None,
     impacts: Iterable[Impact] = (),
     *,
     lacks_nodes: bool = False,
-) -> Table:
+) -> Table[FixRow]:
     """Return *fixes*, followed by what the input lacks to judge the *impacts* and the targets of *assessment*."""
 
     def list_rows() -> list[Fix]:

@@ -245,7 +245,9 @@ class PlanComparison:
             pod = next(pod for pod in pending if pending[pod] == names[0])
             why = brief_text(pending_reason(Framework(new.state, after.start.case.profile).decide(pod)))
             yield f"pods of {listed(names, 2)} are Pending ({why})"
-        was_rejected, rejected = (sum(rejected_pods_table(run.state).columns["missing"]) for run in (old, new))
+        was_rejected, rejected = (
+            sum(row.missing for row in rejected_pods_table(run.state).records()) for run in (old, new)
+        )
         if rejected > was_rejected:
             yield "admission rejects more pods"
         if why := describe_new_attach_errors(before.start, after.start):

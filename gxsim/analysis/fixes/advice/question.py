@@ -23,7 +23,7 @@ from gxsim.analysis.inputs.case import without_autoscaling
 from gxsim.analysis.inputs.edit import Edit
 from gxsim.analysis.inputs.gaps.assumed_cluster import lacks_nodes
 from gxsim.loader.case import Case
-from gxsim.model.base.table import Table
+from gxsim.model.base.table import AnyTable
 from gxsim.util.memory_files import mounted
 lazy from gxsim.analysis.fixes.edits.plan_progress import sets_limit
 
@@ -41,7 +41,7 @@ class TrialReply:
     simulated in a sweep of its own, with the default settings. The search for harm does not repeat those.
     """
 
-    tables: Mapping[str, Table]
+    tables: Mapping[str, AnyTable]
     verdict: Verdict | None = None
     impacts: Sequence[Impact] = ()
     measured: Mapping[Measure, float | None] = field(default_factory=dict)

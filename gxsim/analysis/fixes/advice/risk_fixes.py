@@ -19,6 +19,7 @@ from gxsim.analysis.base.short_node_names import shorten_nodes_in_fixes
 from gxsim.analysis.failures.outage.effects import FailedConnections, Overloaded
 from gxsim.analysis.failures.outage.impact import Impact
 from gxsim.analysis.failures.outage.outages import RunSubjects
+from gxsim.analysis.failures.outage.races import RaceRow
 from gxsim.analysis.failures.outage.simulated_failure import failure_horizon_s
 from gxsim.analysis.failures.outage.user_harms import DOWNTIME_CLASSES_S
 from gxsim.analysis.failures.targets.assessment import Assessment
@@ -49,8 +50,9 @@ from gxsim.analysis.fixes.remediation.unblock import can_use_new_node
 from gxsim.analysis.inputs.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.kube.state import pod_workload_key
 from gxsim.kube.state.selection import pods_on_nodes
-from gxsim.model.base.table import Table
+from gxsim.model.base.table import AnyTable, Table
 from gxsim.model.spec.suite import Disruption
+from gxsim.simulation.results.node_pools import PoolRefusalRow
 from gxsim.util.sentences import Command
 from gxsim.util.units import listed
 
@@ -89,7 +91,7 @@ class RiskFixes:
     trials: FailureTrials | None = None
     budget: TrialBudget | None = None
     proposals: Mapping[str, Proposal] = field(default_factory=dict)
-    recoveries: Mapping[str, Table] = field(default_factory=dict)
+    recoveries: Mapping[str, AnyTable] = field(default_factory=dict)
     is_brief: bool = False
 
     @cached_property
@@ -134,7 +136,7 @@ class RiskFixes:
         """Return True if the fix of a leading risk includes *proposal*."""
         return any(self.propose(group[0]).covers(proposal) for group in self.leading)
 
-    def list_pool_findings(self, refusals: Table | None) -> list[TrialFinding]:
+    def list_pool_findings(self, refusals: Table[PoolRefusalRow] | None) -> list[TrialFinding]:
         """Return the advice on pools that add no node, for the blocks of the workloads that wait for one."""
         if any(self.propose(risk).has_step(Remedy.POOL_SIZE) for group in self.groups for risk in group):
             return []
@@ -145,7 +147,7 @@ class RiskFixes:
             findings.append(TrialFinding(subjects, (), [Fix(fix.label, fix.text)]))
         return findings
 
-    def list_race_findings(self, races: Table) -> list[TrialFinding]:
+    def list_race_findings(self, races: Table[RaceRow]) -> list[TrialFinding]:
         """Return the advice for the Services that go down only in other scheduling orders."""
         return build_other_findings(OTHER_ORDERS, propose_for_races(races), self.adviser)
 
@@ -271,7 +273,7 @@ def _measure_harm(impact: Impact) -> Hashable:
     return impact.recovery.severity if impact.recovery else impact.missing_pods
 
 
-def find_recovery(tables: Mapping[str, Table], cause: RootCause) -> Fix | None:
+def find_recovery(tables: Mapping[str, AnyTable], cause: RootCause) -> Fix | None:
     """Return the best of the ``recovery_actions`` in *tables* for *cause*, if the snapshot shows it under way."""
     names = {str(cause.object), *(judgement.impact.name for judgement in cause.own)}
     for action in RECOVERY_ACTIONS.read(tables):

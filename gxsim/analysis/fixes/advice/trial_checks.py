@@ -353,7 +353,7 @@ def _find_stalled(trial: Trial) -> set[str]:
 
 
 def _count_rejected(trial: Trial) -> int:
-    return sum(rejected_pods_table(trial.start.state).columns["missing"])
+    return sum(row.missing for row in rejected_pods_table(trial.start.state).records())
 
 
 def find_both_stores(revision: Revision) -> BothStores | None:

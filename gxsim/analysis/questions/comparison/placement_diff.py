@@ -50,11 +50,11 @@ from gxsim.analysis.questions.comparison.moves import GIVEN_BY, MoveRow, build_m
 from gxsim.analysis.questions.drain.node_removal import list_drain_obstacles, list_drifted_nodes
 from gxsim.loader.apply.immutable_fields import RejectedUpdate
 from gxsim.model.base.notes import ASSUMED, Note
-from gxsim.model.base.table import Column, Row, Table, TableSchema
+from gxsim.model.base.table import AnyTable, Column, Row, Table, TableSchema
 from gxsim.model.k8s.names import namespace_in
 from gxsim.simulation.results.node_pools import NEW_NODES, POOL_REFUSALS, NewNodeRow, PoolRefusalRow
 
-NODES_BEFORE_AND_AFTER = TableSchema(
+NODES_BEFORE_AND_AFTER = TableSchema[Row](
     "nodes",
     "Pods and requests of each node in both placements",
     (
@@ -78,13 +78,10 @@ class SurvivalChangeRow(Row, frozen=True):
 
 
 SURVIVAL_BEFORE_AND_AFTER = TableSchema.of(SurvivalChangeRow, "survival", given_by=GIVEN_BY)
-OBJECT_COLUMNS = {  # for each table of a Difference that lists objects, the column with their names
-    **dict.fromkeys(("moves", "unready_rollouts", "held_rollouts", "preempted"), "workload"),
-    **dict.fromkeys(("refused_replacements", "still_waiting"), "workload"),
-    **dict.fromkeys(("interrupted_services", "drain_gaps"), "service"),
-    "refused_updates": "object",
-    "drain_obstacles": "pod",
-}
+OBJECT_TABLES = (  # the fields of a Difference whose rows are about objects
+    *("moves", "unready_rollouts", "held_rollouts", "preempted", "refused_replacements", "still_waiting"),
+    *("interrupted_services", "drain_gaps", "refused_updates", "drain_obstacles"),
+)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -122,7 +119,7 @@ class Difference(CommandResult):
     """
 
     moves: Table[MoveRow]
-    nodes: Table
+    nodes: Table[Row]
     survival: Table[SurvivalChangeRow]
     refused_updates: Table[RefusedUpdateRow]
     unready_rollouts: Table[UnreadyRolloutRow]
@@ -173,7 +170,7 @@ class Difference(CommandResult):
     @property
     def fails(self) -> bool:
         """Whether the change is rejected, leaves pods unready, or takes down a Service or the control plane."""
-        problems: tuple[Table, ...] = (self.refused_updates, self.unready_rollouts, self.down_services)
+        problems: tuple[AnyTable, ...] = (self.refused_updates, self.unready_rollouts, self.down_services)
         return self.newly_pending > 0 or self.loses_control_plane or any(map(len, problems))
 
     @property
@@ -184,8 +181,7 @@ class Difference(CommandResult):
     @property
     def namespaces(self) -> set[str]:
         """The namespaces that the change affects."""
-        names = (name for table, subject in OBJECT_COLUMNS.items() for name in getattr(self, table).columns[subject])
-        return set(filter(None, map(namespace_in, names)))
+        return {namespace for name in OBJECT_TABLES for namespace in _list_namespaces(getattr(self, name))} - {""}
 
     def in_namespace(self, namespace: str) -> Self:
         """Restrict the result to *namespace*. An empty name keeps everything."""
@@ -193,16 +189,18 @@ class Difference(CommandResult):
 
     def of_namespaces(self, namespaces: Collection[str]) -> Self:
         """Restrict the result to objects in *namespaces*. Rows about nodes and cluster-scoped objects are kept."""
-
-        def filter_table(name: str) -> Table:
-            table: Table = getattr(self, name)
-            return table.where(lambda row: namespace_in(row[OBJECT_COLUMNS[name]]) in ("", *namespaces))
-
-        tables: dict[str, Any] = {name: filter_table(name) for name in OBJECT_COLUMNS}
+        tables: dict[str, Any] = {name: getattr(self, name) for name in OBJECT_TABLES}
+        for name, table in tables.items():
+            tables[name] = table.select([namespace in ("", *namespaces) for namespace in _list_namespaces(table)])
         if self.pool_refusals is not None:
             tables["pool_refusals"] = self.pool_refusals.keep(lambda row: namespace_in(row.workload) in namespaces)
         affects_only_others = not len(tables["moves"]) and not self.namespaces <= {*namespaces}
         return replace(self, **tables, rolled_out=self.rolled_out and not affects_only_others)
+
+
+def _list_namespaces(table: AnyTable) -> list[str]:
+    """Return the namespace of the object that each row of *table* is about."""
+    return [namespace_in(name) for name in table.columns[table.schema.subject_columns[0]]]
 
 
 def compare_placements(
@@ -250,15 +248,15 @@ def compare_placements(
     )
 
 
-def _build_nodes_table(old: Placed, new: Placed) -> Table:
+def _build_nodes_table(old: Placed, new: Placed) -> Table[Row]:
     """Build the table that shows each node's requests in the *old* and the *new* placement side by side."""
-    sides = {side: {row["node"]: row for row in placed.nodes().rows()} for side, placed in (("old", old), ("new", new))}
-    names = [column.name for column in NODE_REQUESTS.columns[1:]]
-    return NODES_BEFORE_AND_AFTER.table(
-        {"node": node}
-        | {f"{side}_{name}": nodes.get(node, {}).get(name) for side, nodes in sides.items() for name in names}
-        for node in dict.fromkeys((*sides["old"], *sides["new"]))
-    )
+    rows: dict[str, dict[str, Any]] = {}
+    empty = dict.fromkeys(column.name for column in NODES_BEFORE_AND_AFTER.columns)
+    for side, placed in (("old", old), ("new", new)):
+        for node in placed.nodes().records():
+            cells = {f"{side}_{column.name}": column.reader(node) for column in NODE_REQUESTS.columns[1:]}
+            rows.setdefault(node.node, empty | {"node": node.node}).update(cells)
+    return NODES_BEFORE_AND_AFTER.table(rows.values())
 
 
 def pending_by_node(fit_checker: FitChecker) -> dict[str, int]:

@@ -27,7 +27,7 @@ from gxsim.analysis.questions.drain.jobs import DRAIN_JOBS, DrainJobRow, widen_j
 from gxsim.analysis.questions.drain.outages import QUORUMS, UpgradeQuorumRow, build_quorums_table, build_services_table
 from gxsim.analysis.questions.drain.pod_timings import merge_assumed
 from gxsim.analysis.questions.drain.ranges import max_duration_s, min_duration_s
-from gxsim.model.base.table import Table
+from gxsim.model.base.table import AnyTable, Table
 from gxsim.model.spec.suite import Disruption
 
 
@@ -46,7 +46,7 @@ class MaintenancePlan(CommandResult):
     done_runs: int = 0
     fastest_duration_s: float | None = None
     slowest_duration_s: float | None = None
-    advice: Mapping[str, Table] = field(default_factory=dict)
+    advice: Mapping[str, AnyTable] = field(default_factory=dict)
     cluster_impacts: tuple[Impact, ...] = field(default=(), repr=False)
     observed: Observations = field(default=Observations(), repr=False)
     assessment: Assessment | None = field(default=None, repr=False, compare=False)
@@ -145,7 +145,7 @@ class MaintenancePlan(CommandResult):
         return self.assessment.verdict if self.assessment else worst_verdict(self.impacts)
 
     @property
-    def tables(self) -> Mapping[str, Table]:
+    def tables(self) -> Mapping[str, AnyTable]:
         """The result's tables by name. ``advice`` and ``recovery_actions`` are computed on first access."""
         tables = dict(super(MaintenancePlan, self).tables)
         shared = {table.name: tables.pop(table.name) for table in (self.quorums, self.jobs, self.races)}

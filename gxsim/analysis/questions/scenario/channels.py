@@ -15,7 +15,7 @@ from gxsim.fabric.sharing import share_peer_resources
 from gxsim.fabric.submitters import filter_by_path_health
 from gxsim.fabric.tables import client_table, latency_table, ledger_history, pause_table, peer_table
 from gxsim.loader.case import Case
-from gxsim.model.base.table import Table
+from gxsim.model.base.table import AnyTable, Table
 from gxsim.model.spec.rates import write_rate
 from gxsim.simulation.dependencies.delays import node_delays
 from gxsim.simulation.dependencies.health import Health
@@ -49,7 +49,7 @@ def simulate_ledgers(
     histories: Sequence[LeaderHistory],
     streams: Streams,
     writes_s: Mapping[str, NDArray] | None = None,
-) -> tuple[tuple[LedgerSeries, ...], list[Table]]:
+) -> tuple[tuple[LedgerSeries, ...], list[AnyTable]]:
     """Simulate each channel whose orderers exist. Return their series and tables.
 
     *writes_s* holds the times of the writes to each outbox if traffic was simulated. Otherwise commands arrive as a

@@ -12,7 +12,7 @@ from gxsim.kube.state.degradation import BANDWIDTH, LOSS
 from gxsim.kube.state.timeline import Timeline
 from gxsim.loader.case import Case
 from gxsim.model.base.notes import NOT_MODELLED, Gap, GapReason, Note
-from gxsim.model.base.table import Table
+from gxsim.model.base.table import AnyTable
 from gxsim.model.spec.suite import is_objective
 from gxsim.simulation.dependencies.delays import delays_by_region
 from gxsim.simulation.dependencies.health import Health
@@ -36,14 +36,14 @@ if TYPE_CHECKING:
 class DataPlaneResult:
     """The results of the data plane: its tables, leader histories, traffic, ledgers and assumptions."""
 
-    tables: tuple[Table, ...]
+    tables: tuple[AnyTable, ...]
     histories: tuple[LeaderHistory, ...] = ()
     traffic: Traffic | None = None
     ledgers: tuple[LedgerSeries, ...] = ()
     assumptions: tuple[str, ...] = ()
     notes: tuple[Note, ...] = ()
 
-    def with_tables(self, *tables: Table, notes: Iterable[Note] = ()) -> DataPlaneResult:
+    def with_tables(self, *tables: AnyTable, notes: Iterable[Note] = ()) -> DataPlaneResult:
         return replace(self, tables=(*self.tables, *tables), notes=(*self.notes, *notes))
 
 
@@ -99,7 +99,7 @@ def _ignored_fault_notes(timeline: Timeline) -> tuple[Note, ...]:
 
 def simulate_consensus(
     case: Case, timeline: Timeline, streams: Streams, *, with_answers: bool = True
-) -> tuple[list[LeaderHistory], list[Table]]:
+) -> tuple[list[LeaderHistory], list[AnyTable]]:
     """Simulate the elections of the Model's consensus groups. Return their leader histories and tables.
 
     With *with_answers*, the tables on failure tolerance and commit latency at time 0 are included too.
@@ -110,7 +110,7 @@ def simulate_consensus(
         return [], []
     delays_s = delays_by_region(case.model.network, state.nodes)
     histories = simulate_elections(timeline, groups, delays_s, streams)
-    tables: list[Table] = [
+    tables: list[AnyTable] = [
         leader_table(histories, timeline.horizon_s, has_network=case.model.network is not None),
         write_gap_table(histories, timeline.horizon_s),
     ]
@@ -119,7 +119,7 @@ def simulate_consensus(
     return histories, tables
 
 
-def simulate_traffic(case: Case, health: Health, streams: Streams) -> tuple[Traffic, list[Table]]:
+def simulate_traffic(case: Case, health: Health, streams: Streams) -> tuple[Traffic, list[AnyTable]]:
     """Simulate every request of the Model's users. Return the counts and the tables.
 
     Raise ScenarioError if the Model has no users or no paths.

@@ -20,7 +20,7 @@ from gxsim.analysis.failures.outage.impact_classes import ImpactClassifier
 from gxsim.analysis.failures.outage.observed_run import ObservedRun
 from gxsim.analysis.failures.targets.applications import Applications
 from gxsim.model.base.object_ref import ObjectRef
-from gxsim.model.base.table import Row, Table, TableSchema
+from gxsim.model.base.table import AnyTable, Row, Table, TableSchema
 from gxsim.model.spec.expectation import Expectation
 from gxsim.model.spec.suite import DEFAULT_ERROR_SHARE, UNAVAILABLE
 from gxsim.simulation.dependencies.error_series import total_s
@@ -45,7 +45,7 @@ DOWNTIMES = TableSchema.of(NamedDowntimeRow, "named_downtimes", given_by=("gxsim
 SOFTENED_OUTAGES = (Effect.DELAYED, Effect.SOME_REQUESTS_FAIL, Effect.LOSES_MEMBER)
 
 
-def reads_downtimes(expectation: Expectation, tables: Mapping[str, Table]) -> bool:
+def reads_downtimes(expectation: Expectation, tables: Mapping[str, AnyTable]) -> bool:
     """Return True if *expectation* bounds the downtime of something other than the Services in *tables*."""
     if expectation.measure != UNAVAILABLE:
         return False

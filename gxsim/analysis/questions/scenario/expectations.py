@@ -33,7 +33,7 @@ from gxsim.analysis.questions.scenario.quorum_tables import CONSENSUS_GROUPS
 from gxsim.errors import ExpectationError, raise_all
 from gxsim.loader.files.fields import suggest_name
 from gxsim.model.base.notes import UNKNOWN
-from gxsim.model.base.table import Row, Table, TableSchema
+from gxsim.model.base.table import AnyTable, Row, TableSchema
 from gxsim.model.k8s.names import namespace_in
 from gxsim.model.prometheus.alert_verdicts import ALWAYS, MISSES, PENDING, WITHOUT_NEED
 from gxsim.model.spec.expectation import MEASURES, NEVER, Expectation
@@ -72,7 +72,7 @@ lazy from gxsim.monitoring.diagnosis.alert_tables import (
 lazy from gxsim.monitoring.diagnosis.target_table import SCRAPE_TARGETS
 lazy from gxsim.traffic.results.tables import PATHS, PathRow
 
-Tables = Mapping[str, Table]
+Tables = Mapping[str, AnyTable]
 Span = tuple[float, float]
 NOTHING_SENT = "no such request was sent; give the users in the Model a rate above 0"
 

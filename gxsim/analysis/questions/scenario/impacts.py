@@ -20,7 +20,7 @@ from gxsim.analysis.failures.outage.impact_classes import ImpactClassifier
 from gxsim.analysis.failures.outage.observed_run import ObservedRun
 from gxsim.analysis.failures.outage.out_of_memory import find_memory_kills
 from gxsim.analysis.failures.outage.slow_etcd import find_slow_etcd
-from gxsim.analysis.questions.scenario.downtimes import downtimes_table
+from gxsim.analysis.questions.scenario.downtimes import NamedDowntimeRow, downtimes_table
 from gxsim.analysis.questions.scenario.result import Result
 from gxsim.analysis.questions.scenario.side_effects import find_side_effects
 from gxsim.kube.state.selection import workloads_without_service
@@ -58,7 +58,7 @@ def with_impacts(result: Result) -> Result:
     return replace(result, impacts=impacts, errors=series, tables=tables)
 
 
-def measure_downtimes(result: Result) -> Table:
+def measure_downtimes(result: Result) -> Table[NamedDowntimeRow]:
     """Build the table ``named_downtimes``. Unlike ``with_impacts``, this counts even the briefest errors."""
     classifier = ImpactClassifier(result.case, result.state)
     observed, _ = _observe(result, classifier, ErrorTolerance(limit_s=0.0))

@@ -15,7 +15,7 @@ from gxsim.analysis.failures.outage.quorum_domains import (
 )
 from gxsim.kube.state import ClusterState
 from gxsim.loader.case import Case
-from gxsim.model.base.table import Row, Table, TableSchema
+from gxsim.model.base.table import AnyTable, Row, Table, TableSchema
 from gxsim.model.spec.model import Network
 from gxsim.simulation.dependencies.delays import delays_by_region
 from gxsim.simulation.raft.failover import TRIALS, simulate_failover
@@ -455,7 +455,7 @@ ROUND_TRIPS_S = {"1ms": 0.001, "5ms": 0.005}
 
 def static_quorum_tables(
     case: Case, state: ClusterState, groups: Sequence[Members], streams: Streams, detected: Sequence[DetectedGroup] = ()
-) -> list[Table]:
+) -> list[AnyTable]:
     """Build the tables that depend only on where the members of *groups* run at time 0.
 
     *detected* adds the datastores with a quorum that the Model does not list. Elections are simulated when their table

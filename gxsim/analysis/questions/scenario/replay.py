@@ -29,7 +29,7 @@ from gxsim.analysis.questions.scenario.simulate import LazyRun
 from gxsim.kube.node_pools.scale_up import PROVISION_TIMEOUT_S
 from gxsim.loader.case import Case
 from gxsim.model.base.notes import Action
-from gxsim.model.base.table import SOONEST_S, Table
+from gxsim.model.base.table import SOONEST_S, AnyTable
 from gxsim.simulation.dependencies.outages import find_outages
 from gxsim.simulation.results.node_pools import POOL_REFUSALS, pool_tables
 from gxsim.simulation.results.replay import SUMMARY, ReplayResults, ReplaySummaryRow
@@ -58,7 +58,7 @@ class Replay(CommandResult):
     """
 
     case: Case
-    tables: Mapping[str, Table] = field()
+    tables: Mapping[str, AnyTable] = field()
     impacts: tuple[Impact, ...]
     verdicts: tuple[ExpectationResult, ...]
     beginning: InputSummary

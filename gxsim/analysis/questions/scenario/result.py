@@ -6,13 +6,13 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any
 
-from gxsim.analysis.base.fix_table import FIXES
+from gxsim.analysis.base.fix_table import FIXES, FixRow
 from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.failures.after.final_state import FinalState
 from gxsim.analysis.failures.outage.find_impacts import filter_impacts
 from gxsim.analysis.failures.outage.impact import Impact, worst_verdict
-from gxsim.model.base.table import SOONEST_S
+from gxsim.model.base.table import SOONEST_S, AnyTable
 from gxsim.simulation.results.pods import PODS
 from gxsim.util.units import human_duration
 
@@ -75,7 +75,7 @@ class Result(CommandResult):
     seed: int
     state: ClusterState
     timeline: Timeline
-    tables: Mapping[str, Table] = field()
+    tables: Mapping[str, AnyTable] = field()
     services: tuple[ServiceSeries, ...]
     quorum: tuple[QuorumSeries, ...]
     histories: tuple[LeaderHistory, ...] = ()
@@ -91,7 +91,7 @@ class Result(CommandResult):
     failed_seeds: Mapping[str, tuple[int, ...]] = field(default_factory=dict)
     command: tuple[str, ...] = ()
     namespace: str = ""
-    advice: Mapping[str, Table] = field(default_factory=dict)  # also included in ``tables``
+    advice: Mapping[str, AnyTable] = field(default_factory=dict)  # also included in ``tables``
     start: SimulationStart | None = field(default=None, repr=False)  # for repeating the run
 
     @property
@@ -136,7 +136,7 @@ class Result(CommandResult):
         return replace(self, impacts=filter_impacts(self.impacts, namespace, self.case.model))
 
     @property
-    def fixes(self) -> Table:
+    def fixes(self) -> Table[FixRow]:
         """The advice, which is tried on first access. The result of ``simulate`` has none."""
         return self.tables[FIXES.name] if FIXES.name in self.tables else FIXES.build(())
 

@@ -24,7 +24,14 @@ from gxsim.analysis.inputs.missing_kinds import add_missing_kind_notes, has_pree
 from gxsim.analysis.inputs.replay_case import prepare_replay
 from gxsim.analysis.questions.scenario.data_loss import WRITES_LOST, check_restores, writes_lost_table
 from gxsim.analysis.questions.scenario.data_plane import DataPlaneResult, simulate_consensus, simulate_data_plane
-from gxsim.analysis.questions.scenario.downtimes import DOWNTIMES, PAUSES, pauses_table, reads_downtimes
+from gxsim.analysis.questions.scenario.downtimes import (
+    DOWNTIMES,
+    PAUSES,
+    NamedDowntimeRow,
+    ServicePauseRow,
+    pauses_table,
+    reads_downtimes,
+)
 from gxsim.analysis.questions.scenario.expectations import ExpectationResult, evaluate_expectations
 from gxsim.analysis.questions.scenario.failure_headroom import node_failure_headroom
 from gxsim.analysis.questions.scenario.impacts import measure_downtimes, with_impacts
@@ -33,7 +40,7 @@ from gxsim.kube.state.timeline import Timeline
 from gxsim.loader.case import Case
 from gxsim.loader.monitoring_notes import with_monitoring_notes
 from gxsim.model.base.notes import Gap, Note
-from gxsim.model.base.table import SOONEST_S, Table
+from gxsim.model.base.table import SOONEST_S, AnyTable, Table
 from gxsim.model.spec.expectation import ALERT_METRICS, CONSENSUS_METRICS, MEASURES, SCRAPE_METRIC
 from gxsim.simulation.dependencies.quorum_stores import removed_member_notes
 from gxsim.simulation.results.degradations import fault_caveats
@@ -159,7 +166,7 @@ class _RunSummary(NamedTuple):
 
     @classmethod
     def from_run(
-        cls, tables: Mapping[str, Table], verdicts: Sequence[ExpectationResult], timeline: Timeline
+        cls, tables: Mapping[str, AnyTable], verdicts: Sequence[ExpectationResult], timeline: Timeline
     ) -> _RunSummary:
         """Reduce a run to its metrics, including the values that expectations observed, and its failed expectations."""
         metrics = extract_metrics(tables) | event_flags(timeline)
@@ -177,7 +184,7 @@ def _add_missing_kinds(summary: InputSummary, start: SimulationStart, timeline: 
     return add_missing_kind_notes(summary, start.state, evicts=evicts, preempts=preempts, interrupts=True)
 
 
-class LazyRun(Mapping[str, Table]):
+class LazyRun(Mapping[str, AnyTable]):
     """A run of the Scenario as a mapping of tables, each built only when it is read.
 
     It reuses the initial state of an *earlier* run with the same seed, if the cases differ only in faults and horizon.
@@ -202,7 +209,7 @@ class LazyRun(Mapping[str, Table]):
         return _add_missing_kinds(summary, self.start, self.run.timeline).touched_gaps
 
     @cached_property
-    def _data_plane_tables(self) -> dict[str, Table]:
+    def _data_plane_tables(self) -> dict[str, AnyTable]:
         """The tables of consensus groups, traffic, ledgers and alerts. Reading this simulates them."""
         run, with_answers = self.cluster_tables, _expects(self.case, CONSENSUS_METRICS)
         results = simulate_data_plane(self.case, run.health, self.run.streams, with_answers=with_answers)
@@ -215,26 +222,26 @@ class LazyRun(Mapping[str, Table]):
         return _read_replay(self.start, self.run.timeline)
 
     @cached_property
-    def _without_causes(self) -> dict[str, Table]:
+    def _without_causes(self) -> dict[str, AnyTable]:
         """The tables ``health`` and ``failing`` without root causes, which are slow and which no metric reads."""
         health = self.cluster_tables.health
         return tables_by_name(health_table(health, explains=False), failing_table(health, SOONEST_S, explains=False))
 
     @cached_property
-    def _unrecovered(self) -> Table:
+    def _unrecovered(self) -> Table[UnrecoveredRow]:
         return _add_remedies(self.cluster_tables[UNRECOVERED.name], self.run, self.case)
 
     @cached_property
-    def _pauses(self) -> Table:
+    def _pauses(self) -> Table[ServicePauseRow]:
         return pauses_table(ObservedRun(self.start, self.cluster_tables.health, 0.0))
 
     @cached_property
-    def _downtimes(self) -> Table:
+    def _downtimes(self) -> Table[NamedDowntimeRow]:
         """The table ``named_downtimes``. It needs a full result, which is built with fresh random streams."""
         run = replace(self.run, streams=Streams(self.start.seed))
         return measure_downtimes(_build_result(self.start, run, namespace=""))
 
-    def __getitem__(self, name: str) -> Table:
+    def __getitem__(self, name: str) -> AnyTable:
         if name == DOWNTIMES.name:
             return self._downtimes
         if name in (HEALTH.name, FAILING.name):
@@ -331,7 +338,7 @@ def _simulate_scenario(
 def _build_result(start: SimulationStart, run: CompletedRun, namespace: str) -> Result:
     """Simulate the data plane of *run* and build its tables. The result has no verdicts or impacts yet."""
     case, scenario, seed = start.case, start.case.scenario, start.seed
-    initial_tables: list[Table] = [node_failure_headroom(start.state, case.model, case.profile)]
+    initial_tables: list[AnyTable] = [node_failure_headroom(start.state, case.model, case.profile)]
     if case.placement is not None:
         scheduled, _ = build_initial_state(case, None, tie_breaker(case, Streams(seed)))
         initial_tables.append(placement_table(start.state, scheduled))

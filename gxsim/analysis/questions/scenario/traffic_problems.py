@@ -10,7 +10,7 @@ from gxsim.analysis.fixes.remediation.safety import check_scale_up
 from gxsim.kube.demand.processes import ProcessLimit, find_pod_process_limit
 from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owner
 from gxsim.kube.state.pod_names import find_pods_named
-from gxsim.model.base.table import Table
+from gxsim.model.base.table import AnyTable, Table
 from gxsim.model.catalogue.lookup import find_software, guess_datastore
 from gxsim.model.catalogue.software import Category
 from gxsim.traffic.capacity import CPU, MAX_CONNECTIONS, POOL
@@ -25,7 +25,7 @@ from gxsim.traffic.topology.configured_load import BURST, PROFILE, TRACE
 from gxsim.util.grouping import group_by
 from gxsim.util.units import approximate_duration, counted, human_duration, listed, plural, time_of_day
 
-Tables = Mapping[str, Table]
+Tables = Mapping[str, AnyTable]
 LOAD_RISES = {BURST: "a burst from {}", PROFILE: "a peak in the profile of {}", TRACE: "a peak in the trace of {}"}
 NEAR_SATURATION_PERCENT = 80.0  # at this load, requests to a single server wait four times their service time
 MIN_AMPLIFICATION = 1.5  # calls per request, relative to the baseline

@@ -1,12 +1,12 @@
 """Explain a scheduling decision: the filter result and scores of each node for one pod."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import NamedTuple
+from typing import Annotated, NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.base.fix_table import tabulate_fixes
+from gxsim.analysis.base.fix_table import FixRow, tabulate_fixes
 from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.base.state.unready_pods import explain_unready, find_reported_pod
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
@@ -40,7 +40,7 @@ from gxsim.loader.load_options import LoadOptions
 from gxsim.loader.scenario.targets import find_node, find_pods, map_replica_sets
 from gxsim.model.base.notes import Action
 from gxsim.model.base.object_ref import ObjectRef
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Repeated, Row, Table, TableSchema
 from gxsim.model.k8s.pod import BACK_OFF
 from gxsim.simulation.bootstrap.snapshot import has_no_status, is_crash_looping
 from gxsim.simulation.reasons import Reason, ReasonCode
@@ -48,20 +48,25 @@ from gxsim.simulation.reasons.broken_components import explain_stopped_component
 from gxsim.simulation.results.node_pools import NEW_NODES, NewNodeRow, PoolRefusalRow, new_node_rows, refusal_table
 
 NOT_READY = "NotReady"  # the status gives no reason
-EXPLAIN = TableSchema(
-    "explain",
-    "The scheduler's filter result and weighted scores for each node",
-    (
-        Column("node", str, "Name of the node", "Node"),
-        Column("fits", bool, "Whether the pod fits"),
-        Column("plugin", str, "First plugin that rejects the node; empty: none"),
-        Column("reasons", str, "Its reasons"),
-        Column("total", int, "Sum of the scores; empty: the pod does not fit", "Total"),
-        Column("PLUGIN", int, "Score by each plugin, times its weight; empty: the pod does not fit"),
-    ),
-    given_by=("gxsim explain",),
-)
 NODE_NOT_READY, TERMINATING, NOT_SCHEDULED = "NodeNotReady", "Terminating", "NotScheduled"
+
+
+class NodeDecisionRow(Row, frozen=True):
+    """The scheduler's filter result and weighted scores for each node."""
+
+    node: Annotated[str, "Name of the node", "Node"]
+    fits: Annotated[bool, "Whether the pod fits"]
+    plugin: Annotated[str, "First plugin that rejects the node; empty: none"]
+    reasons: Annotated[str, "Its reasons"]
+    total: Annotated[int | None, "Sum of the scores; empty: the pod does not fit", "Total"]
+    scores: Annotated[
+        Mapping[str, int | None],
+        Repeated("PLUGIN"),
+        "Score by each plugin, times its weight; empty: the pod does not fit",
+    ]
+
+
+EXPLAIN = TableSchema.of(NodeDecisionRow, "explain", given_by=("gxsim explain",))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -80,19 +85,19 @@ class Explained(CommandResult):
     runs_on: str
     chosen: str
     message: str
-    nodes: Table
+    nodes: Table[NodeDecisionRow]
     beginning: InputSummary
     new_nodes: Table[NewNodeRow] | None = None
     pool_refusals: Table[PoolRefusalRow] | None = None
     fix: Proposal | None = None  # if no node fits
     unready_reason: str = ""
     unready_cause: Reason | None = None  # what lies behind that status, if the snapshot shows it
-    fixes: Table
+    fixes: Table[FixRow]
 
     @property
     def fails(self) -> bool:
         """True if the pod fits none of ``nodes``. ``gxsim explain`` then exits with 1."""
-        return not any(self.nodes.columns["fits"])
+        return not any(node.fits for node in self.nodes.records())
 
     @property
     def harm(self) -> Verdict:
@@ -231,7 +236,9 @@ def _ask_pools(
     return NEW_NODES.build(new_node_rows(state)), refusal_table(state, refusals)
 
 
-def _build_explain_table(state: ClusterState, framework: Framework, pod: int, only_node: int | None) -> Table:
+def _build_explain_table(
+    state: ClusterState, framework: Framework, pod: int, only_node: int | None
+) -> Table[NodeDecisionRow]:
     """Build the ``explain`` table for *pod*: each node's first failing filter, or its weighted scores.
 
     If *only_node* is given, the table has just that node.
@@ -246,17 +253,17 @@ def _build_explain_table(state: ClusterState, framework: Framework, pod: int, on
             continue
         fits = bool(explanation.feasible[index])
         rows.append(
-            {
-                "node": name,
-                "fits": fits,
-                "plugin": rejection.plugin if rejection else "",
-                "reasons": "; ".join(rejection.reasons) if rejection else "",
-                "total": int(explanation.total[index]) if fits else None,
-                **{plugin: int(explanation.scores[plugin][index]) if fits else None for plugin in plugins},
-            }
+            NodeDecisionRow(
+                node=name,
+                fits=fits,
+                plugin=rejection.plugin if rejection else "",
+                reasons="; ".join(rejection.reasons) if rejection else "",
+                total=int(explanation.total[index]) if fits else None,
+                scores={plugin: int(explanation.scores[plugin][index]) if fits else None for plugin in plugins},
+            )
         )
     about = f"The scheduler's filter result and weighted scores of each node for {state.pod_key(pod)}"
-    return replace(EXPLAIN.for_each("PLUGIN", plugins), about=about).table(rows)
+    return replace(EXPLAIN.for_each("PLUGIN", plugins), about=about).build(rows)
 
 
 class StrandedPod(NamedTuple):

@@ -6,7 +6,7 @@ from itertools import zip_longest
 from typing import Annotated
 
 from gxsim.analysis.base.arguments import parse_seconds
-from gxsim.analysis.base.fix_table import tabulate_fixes
+from gxsim.analysis.base.fix_table import FixRow, tabulate_fixes
 from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.base.runs.runner import RunSpec, SimulationStart, simulate_failures
 from gxsim.analysis.base.runs.tables import RunTables
@@ -83,7 +83,7 @@ class ExplainedFailure(CommandResult):
     causes: Table[CauseChainRow]
     intervals: Table[HealthRow]
     pods: Table[UnrecoveredRow]
-    fixes: Table
+    fixes: Table[FixRow]
     beginning: InputSummary
     unknown: tuple[str, ...] = ()
 

@@ -1,9 +1,8 @@
 """Report why a pod is on its node or Pending, or why a Service is down."""
 
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
-from typing import Any
 
 from gxsim.analysis.base.fix_table import list_finding_fixes, list_fixes, select_fixes
 from gxsim.commands.capacity.explain.explain import (
@@ -13,6 +12,7 @@ from gxsim.commands.capacity.explain.explain import (
     NOT_SCHEDULED,
     TERMINATING,
     Explained,
+    NodeDecisionRow,
 )
 from gxsim.commands.capacity.explain.explain_failure import CauseChainRow, ExplainedFailure
 from gxsim.commands.capacity.explain.fixes import NO_NODE, NOT_SERVING
@@ -30,7 +30,6 @@ from gxsim.report.text.table_drawing import draw_table
 from gxsim.simulation.reasons.causes import format_cause
 from gxsim.util.sentences import join_sentences
 
-Row = Mapping[str, Any]
 MAX_PLUGINS = 2  # named per node; -v has all
 MAX_POOLS = 4
 STATUS_PHRASES = {
@@ -48,16 +47,15 @@ def explain_answer(result: Explained | ExplainedFailure) -> Answer:
 
 
 def _scheduling_answer(result: Explained) -> Answer:
-    nodes = sorted(result.nodes.rows(), key=lambda node: (not node["fits"], -(node["total"] or 0)))
-    plugins = list(result.nodes.columns)[len(EXPLAIN.columns) - 1 :]
+    nodes = sorted(result.nodes.records(), key=lambda node: (not node.fits, -(node.total or 0)))
     return Answer(
         verdict=result.verdict,
         status="" if result.runs_on else "PENDING",
         headline=_scheduling_headline(result, nodes),
-        table=_decision_grid(nodes, plugins),
+        table=_decision_grid(nodes),
         blocks=list(_build_pod_blocks(result)),
         foot=Foot(checked=[*describe_pool_response(result.new_nodes, None)]),
-        details=lambda: [_scores_grid(nodes, plugins), *pool_grids(result.new_nodes, result.pool_refusals)],
+        details=lambda: [_scores_grid(nodes), *pool_grids(result.new_nodes, result.pool_refusals)],
         list_tables=lambda: result.tables,
         document=lambda: tables_document("ExplainResult", result.tables.values(), pod=result.pod, chosen=result.chosen),
         is_namespace_filtered=True,
@@ -70,9 +68,9 @@ def _describe_unready(result: Explained) -> str:
     return STATUS_PHRASES.get(result.unready_reason, f"is in {result.unready_reason}")
 
 
-def _scheduling_headline(result: Explained, nodes: Sequence[Row]) -> str:
-    if len(nodes) == 1 and result.chosen not in ("", nodes[0]["node"]):
-        fit = f"{result.pod} {'fits' if nodes[0]['fits'] else 'does not fit'} on {nodes[0]['node']}."
+def _scheduling_headline(result: Explained, nodes: Sequence[NodeDecisionRow]) -> str:
+    if len(nodes) == 1 and result.chosen not in ("", nodes[0].node):
+        fit = f"{result.pod} {'fits' if nodes[0].fits else 'does not fit'} on {nodes[0].node}."
         return f"{fit} It {_describe_unready(result)}." if result.unready_reason else fit
     if result.unready_reason == NOT_SCHEDULED:
         return f"{result.pod} is Pending: the scheduler is down."
@@ -116,36 +114,36 @@ def _list_refusals(result: Explained) -> Iterator[str]:
         yield describe_refusal(subject, first.pods, reasons, is_unknown=first.is_unknown)
 
 
-def _score_differences(node: Row, other: Row, plugins: Sequence[str]) -> str:
+def _score_differences(node: NodeDecisionRow, other: NodeDecisionRow) -> str:
     """List the plugins that score *node* differently from *other*, largest difference first."""
-    differences = {plugin: (node[plugin] or 0) - (other[plugin] or 0) for plugin in plugins}
-    ranked = sorted(filter(differences.get, plugins), key=lambda plugin: -abs(differences[plugin]))
+    differences = {plugin: (score or 0) - (other.scores[plugin] or 0) for plugin, score in node.scores.items()}
+    ranked = sorted(filter(differences.get, differences), key=lambda plugin: -abs(differences[plugin]))
     return ", ".join(f"{plugin} {differences[plugin]:+d}" for plugin in ranked[:MAX_PLUGINS])
 
 
-def _decision_grid(nodes: Sequence[Row], plugins: Sequence[str]) -> Grid:
+def _decision_grid(nodes: Sequence[NodeDecisionRow]) -> Grid:
     """Tabulate why each node is filtered out or scores below the best. Nodes with the same outcome share a row.
 
-    *nodes* must be sorted best first. *plugins* are the names of the score plugins.
+    *nodes* must be sorted best first.
     """
     groups = defaultdict(list)
     for node in nodes:
-        if node["fits"]:
-            differences = _score_differences(node, nodes[0], plugins)
+        if node.fits:
+            differences = _score_differences(node, nodes[0])
             reason = f"against the best: {differences}" if differences else "best score"
-            groups[str(node["total"]), Cell(reason)].append(node["node"])
+            groups[str(node.total), Cell(reason)].append(node.node)
         else:
-            groups["rejected", Cell(node["reasons"], "bad")].append(node["node"])
+            groups["rejected", Cell(node.reasons, "bad")].append(node.node)
     rows = tuple(row(join_nodes(names, 32), score, reason) for (score, reason), names in groups.items())
     columns = (Heading("Node"), Heading("Score", numeric=True), Heading("Why"))
     return Grid(name=EXPLAIN.name, title="Nodes", columns=columns, rows=rows)
 
 
-def _scores_grid(nodes: Sequence[Row], plugins: Sequence[str]) -> Grid:
+def _scores_grid(nodes: Sequence[NodeDecisionRow]) -> Grid:
     rows = tuple(
-        row(node["node"], str(node["total"]), _scores(node, plugins))
-        if node["fits"]
-        else row(node["node"], "–", Cell(f"{node['plugin']}: {node['reasons']}", "bad"))
+        row(node.node, str(node.total), _scores(node))
+        if node.fits
+        else row(node.node, "–", Cell(f"{node.plugin}: {node.reasons}", "bad"))
         for node in nodes
     )
     columns = (
@@ -156,8 +154,8 @@ def _scores_grid(nodes: Sequence[Row], plugins: Sequence[str]) -> Grid:
     return Grid(name=EXPLAIN.name, title="Weighted scores and filters", columns=columns, rows=rows)
 
 
-def _scores(node: Row, plugins: Sequence[str]) -> str:
-    return ", ".join(f"{plugin} {node[plugin]}" for plugin in plugins if node[plugin] is not None)
+def _scores(node: NodeDecisionRow) -> str:
+    return ", ".join(f"{plugin} {score}" for plugin, score in node.scores.items() if score is not None)
 
 
 def _failure_answer(result: ExplainedFailure) -> Answer:

@@ -18,7 +18,7 @@ from gxsim.commands.capacity.forecast.plan.limits import plan_requested_replicas
 from gxsim.commands.capacity.forecast.plan.steps import CapacityPlan, PlanStep
 from gxsim.commands.capacity.forecast.question import PlanQuestion
 from gxsim.model.base.notes import Action
-from gxsim.model.base.table import Table
+from gxsim.model.base.table import AnyTable, Table
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,7 +50,7 @@ class CapacityForecast:
         return self.demand.first_month
 
     @property
-    def tables(self) -> Mapping[str, Table]:
+    def tables(self) -> Mapping[str, AnyTable]:
         return {**self.demand.tables, **tables_by_name(*filter(None, [self.pinned_outages]))}
 
     def with_steps(self, steps: Iterable[PlanStep]) -> CapacityForecast:

@@ -11,7 +11,7 @@ from typing import Annotated
 
 from msgspec import structs
 
-from gxsim.analysis.base.fix_table import Fix, Label, tabulate_fixes
+from gxsim.analysis.base.fix_table import Fix, FixRow, Label, tabulate_fixes
 from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.capacity.changes import daemon_sets_first, keep_requested_replicas
@@ -53,7 +53,7 @@ from gxsim.commands.capacity.forecast.wording.times import Calendar
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.nodes.node_shape import EXAMPLE, split_shape
-from gxsim.model.base.table import Row, Table, TableSchema
+from gxsim.model.base.table import AnyTable, Row, Table, TableSchema
 from gxsim.model.k8s.names import is_in_namespace
 from gxsim.simulation.results.scope import resolve_scope
 from gxsim.util.sentences import Option, Sentence, gxsim_command
@@ -118,7 +118,7 @@ class DemandForecast(CommandResult):
         return Verdict.UNKNOWN
 
     @property
-    def tables(self) -> Mapping[str, Table]:
+    def tables(self) -> Mapping[str, AnyTable]:
         """The tables ``demand_months`` and ``plan_steps``, and the tables about nodes and disks, which are empty."""
         rows = []
         for month, requests in enumerate(self.requests):
@@ -142,7 +142,7 @@ class DemandForecast(CommandResult):
         return tables_by_name(DEMAND_MONTHS.build(rows), steps, *empty, *self.storage.tables.values(), self.fixes)
 
     @property
-    def fixes(self) -> Table:
+    def fixes(self) -> Table[FixRow]:
         """The first raises of quotas and HPAs, and the node shape that a cost needs. Without nodes, none is tried."""
         fixes = [advise_without_trial(steps[0], self.calendar) for steps in list_first_steps(self.steps)]
         if self.shapes and self.plan is None:

@@ -8,7 +8,7 @@ from typing import Annotated
 import numpy as np
 from msgspec import structs
 
-from gxsim.analysis.base.fix_table import tabulate_fixes
+from gxsim.analysis.base.fix_table import FixRow, tabulate_fixes
 from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.inputs.input_summary import InputSummary
@@ -21,7 +21,7 @@ from gxsim.commands.capacity.forecast.trends import TrendForecast
 from gxsim.commands.capacity.forecast.urgency import find_filling, has_any_date, judge_storage
 from gxsim.kube.state.volume_nodes import may_be_on_other_disks
 from gxsim.loader.case import Case
-from gxsim.model.base.table import Row, Table, TableSchema
+from gxsim.model.base.table import AnyTable, Row, Table, TableSchema
 from gxsim.simulation.dependencies.propagation import FAILS, MAY_FAIL, STATES
 from gxsim.simulation.storage.assumptions import AssumedGrowth
 from gxsim.simulation.storage.estimates import StatementCheck
@@ -273,7 +273,7 @@ class StorageForecast(CommandResult):
     trend_steps: Sequence[PlanStep] = ()
     start: ForecastStart = field(default_factory=ForecastStart)
     case: Case | None = field(default=None, repr=False, compare=False)  # that the forecast starts from
-    fixes: Table = field(default_factory=lambda: tabulate_fixes(()), repr=False, compare=False)
+    fixes: Table[FixRow] = field(default_factory=lambda: tabulate_fixes(()), repr=False, compare=False)
 
     @property
     def pod_growth(self) -> PodGrowthForecast | None:
@@ -354,7 +354,7 @@ class StorageForecast(CommandResult):
         )
 
     @property
-    def tables(self) -> Mapping[str, Table]:
+    def tables(self) -> Mapping[str, AnyTable]:
         levels = self.levels
         return tables_by_name(
             *(self.capacity.tables.values() if self.capacity else ()),

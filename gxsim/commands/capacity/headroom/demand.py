@@ -5,7 +5,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Annotated, NamedTuple
 
-from gxsim.analysis.base.fix_table import tabulate_fixes
+from gxsim.analysis.base.fix_table import FixRow, tabulate_fixes
 from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.capacity.demand import (
@@ -34,7 +34,7 @@ from gxsim.commands.capacity.headroom.shapes import SHAPES
 from gxsim.kube.controllers.admission.admission import Admission, AdmissionError
 from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owners
 from gxsim.loader.case import Case
-from gxsim.model.base.table import Row, Table, TableSchema
+from gxsim.model.base.table import AnyTable, Row, Table, TableSchema
 from gxsim.model.k8s.cluster import SCALABLE_KINDS
 from gxsim.model.k8s.denial import Denial
 from gxsim.model.k8s.names import is_in_namespace
@@ -94,7 +94,7 @@ class DemandSummary(CommandResult):
         return Verdict.UNKNOWN
 
     @property
-    def fixes(self) -> Table:
+    def fixes(self) -> Table[FixRow]:
         """The advice on the ``rejected`` replicas."""
         rows = (
             RejectedPodsRow(entry.workload, kind="", missing=0, why=RejectionMessage("", entry.denial))
@@ -116,7 +116,7 @@ class DemandSummary(CommandResult):
         return dict(sorted(groups.items()))
 
     @property
-    def tables(self) -> Mapping[str, Table]:
+    def tables(self) -> Mapping[str, AnyTable]:
         """The table ``demand``, and the tables about nodes and their storage, which are empty."""
         rows = []
         for (is_per_node, selector), demands in self.groups.items():

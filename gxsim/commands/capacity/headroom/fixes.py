@@ -40,7 +40,7 @@ from gxsim.loader.case import Case
 from gxsim.loader.nodes.machine_types import machine_types
 from gxsim.loader.nodes.prices import format_money
 from gxsim.model.base.notes import UNKNOWN
-from gxsim.model.base.table import Table
+from gxsim.model.base.table import AnyTable
 from gxsim.model.k8s.names import is_in_namespace
 from gxsim.simulation.reasons import brief_text
 from gxsim.util.sentences import Command, NamedNode, Option, Sentence, gxsim_command
@@ -121,7 +121,7 @@ def _ask_again(result: Headroom, question: HeadroomQuestion, changed: ChangedClu
     if needs_all or result.added or len(question.placed.state.pod_names) <= MAX_QUICK_PODS:
         return _read_reply(question.ask(changed.case))
     placed = question.place(changed.case)
-    tables: list[Table] = [measure_pending_again(placed.state, placed.case.profile, changed.findings)]
+    tables: list[AnyTable] = [measure_pending_again(placed.state, placed.case.profile, changed.findings)]
     if of_load:
         from gxsim.analysis.capacity.load.load_headroom import find_load_limits  # start-up time
 

@@ -10,7 +10,7 @@ import numpy as np
 from msgspec import structs
 
 from gxsim.analysis.base.arguments import unknown_label_error
-from gxsim.analysis.base.fix_table import FIXES
+from gxsim.analysis.base.fix_table import FIXES, FixRow
 from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.capacity.copies.free_capacity import SEARCH_LIMIT, Capacity
@@ -33,7 +33,7 @@ from gxsim.analysis.fit.placement.storage_requests import (
     StorageRequestRow,
 )
 from gxsim.analysis.fit.placement.storage_supply import STORAGE_SUPPLY, SupplyRow
-from gxsim.analysis.fit.placement.totals import TOTALS, CapacityTotals
+from gxsim.analysis.fit.placement.totals import TOTALS, CapacityTotals, TotalsRow
 from gxsim.analysis.fit.placement.unschedulable import explain_denial
 from gxsim.analysis.fixes.edits.demand_growth import AddedDemand
 from gxsim.analysis.fixes.edits.percentile_requests import P95
@@ -49,7 +49,7 @@ from gxsim.kube.state import CPU, MEMORY, PENDING, PODS, STORAGE, ClusterState
 from gxsim.kube.state.usage import UsageCoverage, has_pod_usage
 from gxsim.loader.case import Case
 from gxsim.model.base.object_ref import ObjectRef
-from gxsim.model.base.table import Row, Table, TableSchema
+from gxsim.model.base.table import AnyTable, Row, Table, TableSchema
 from gxsim.model.k8s.fit_error import Constraint, Violation
 from gxsim.model.k8s.names import is_in_namespace
 from gxsim.model.k8s.pod import Container
@@ -202,7 +202,7 @@ class Headroom(CommandResult):
     autoscalers: Table[PeakHpaRow] = field(default_factory=lambda: AUTOSCALERS.build(()))
     requests: Table[UsageAdviceRow] = field(default_factory=lambda: REQUESTS_AND_USAGE.build(()))
     pending_pods: Table[PendingWorkloadRow] = field(default_factory=lambda: PENDING_PODS.build(()))
-    fixes: Table = field(default_factory=lambda: FIXES.build(()), repr=False, compare=False)
+    fixes: Table[FixRow] = field(default_factory=lambda: FIXES.build(()), repr=False, compare=False)
     devices: Table[DeviceRow] | None = None  # None if no node has GPUs or other devices
     beginning: InputSummary | None = None
     case: Case | None = field(default=None, repr=False, compare=False)  # to which the fixes apply
@@ -244,8 +244,8 @@ class Headroom(CommandResult):
     capacity: CapacityTotals | None = field(default=None, repr=False, compare=False)
 
     @property
-    def totals(self) -> Table:
-        return self.capacity.totals if self.capacity else TOTALS.table(())
+    def totals(self) -> Table[TotalsRow]:
+        return self.capacity.totals if self.capacity else TOTALS.build(())
 
     @property
     def storage_requests(self) -> Table[StorageRequestRow]:
@@ -347,7 +347,7 @@ class Headroom(CommandResult):
         return self.load is not None and (self.load.is_representative or self.load.basis.has_rates) and self.p95 is None
 
     @property
-    def tables(self) -> Mapping[str, Table]:
+    def tables(self) -> Mapping[str, AnyTable]:
         load = (self.load.table, self.load.limits_table, self.load.outages_table) if self.load else ()
         storage = self.storage_requests, self.storage_by_class, self.storage_supply
         return {**super(Headroom, self).tables, **tables_by_name(*load, self.totals, *storage)}

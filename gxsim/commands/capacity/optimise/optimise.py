@@ -10,7 +10,7 @@ from typing import Annotated, NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.base.fix_table import Fix, Label, tabulate_fixes
+from gxsim.analysis.base.fix_table import Fix, FixRow, Label, tabulate_fixes
 from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.runs.failures import BEGIN_S
 from gxsim.analysis.base.runs.runner import SimulationStart, create_simulation
@@ -37,7 +37,7 @@ from gxsim.kube.state.usage import Overuse, find_worst_overuse
 from gxsim.loader.files.fields import suggest_name
 from gxsim.loader.nodes.prices import checked_price, monthly_cost
 from gxsim.model.base.notes import ASSUMED, Action, Note
-from gxsim.model.base.table import Row, Table, TableSchema
+from gxsim.model.base.table import AnyTable, Row, Table, TableSchema
 from gxsim.model.k8s.node import HOSTNAME
 from gxsim.simulation.dependencies.endpoints import series_since
 from gxsim.simulation.dependencies.graph import SERVICE
@@ -170,12 +170,12 @@ class Optimised(CommandResult):
         return self.goal == NODES and self.beginning.has_uncounted_demand
 
     @property
-    def tables(self) -> Mapping[str, Table]:
+    def tables(self) -> Mapping[str, AnyTable]:
         moves = (self.goals, self.planned_moves, self.disrupted, self.node_loads, self.staying)
         return tables_by_name(*moves, self.fixes)
 
     @property
-    def fixes(self) -> Table:
+    def fixes(self) -> Table[FixRow]:
         """The instructions for the moves, if there are any, and what the input lacks."""
         needs = list_gap_needs(self.beginning)
         if self.withholds_moves or not len(self.planned_moves):

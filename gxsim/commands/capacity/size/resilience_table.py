@@ -3,20 +3,19 @@
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
-from typing import Annotated
 
 import numpy as np
 from msgspec import structs
 
 from gxsim.analysis.base.change import Change
 from gxsim.analysis.capacity.sizing.limit import surviving_nodes
-from gxsim.analysis.capacity.sizing.mix_table import MixRow
+from gxsim.analysis.capacity.sizing.mix_table import MixRow, ResilienceRow
 from gxsim.analysis.capacity.sizing.problem import NO_ZONE, SizingProblem
 from gxsim.analysis.capacity.sizing.result import REMOVED, SCHEDULED, Sizing
 from gxsim.analysis.fit.outcomes import PendingPods
 from gxsim.analysis.fit.sampling import FailureTolerance
 from gxsim.loader.nodes.prices import checked_price, format_money, monthly_cost
-from gxsim.model.base.table import Row, Table, TableSchema
+from gxsim.model.base.table import Table, TableSchema
 from gxsim.model.k8s.node import Node
 from gxsim.util.units import counted, listed
 
@@ -27,27 +26,6 @@ LEVELS = {
     "zone": FailureTolerance(zone=True),
 }
 MAX_NAMED_NODES, MAX_NAMED_SHAPES = 6, 3
-
-
-class ResilienceRow(Row, frozen=True):
-    """With --resilience: the cheapest nodes that survive each failure; empty where none were found."""
-
-    survive: Annotated[str, "The failure after which every pod still fits: none, node, node=2 or zone", "Survives"]
-    nodes: Annotated[int | None, "Total nodes, including existing ones", "Nodes"] = None
-    cost_per_month: Annotated[float | None, "What all of them cost in 730 hours; empty: unknown", "Cost per month"] = (
-        None
-    )
-    nodes_added: Annotated[int | None, "Nodes to add; negative: nodes to remove"] = None
-    cost_added_per_month: Annotated[float | None, "What those cost; negative: what is saved", "Change in cost"] = None
-    currency: Annotated[str, "Of both costs; empty where the prices name none"] = ""
-    mix: Annotated[str, "The shapes to add with their zones, or the names of the nodes to remove", "Plan"] = ""
-    proven: Annotated[bool | None, "Whether no cheaper packing exists; empty: not searched", "Proven"] = None
-    limited_by: Annotated[
-        str, "What prevents fewer nodes: a resource, a scheduler filter, a reserve, loss, or nodes that stay"
-    ] = ""
-    why_not: Annotated[str, "If no plan was found: the failure, a workload that stays Pending, and why"] = ""
-
-
 RESILIENCE = TableSchema.of(ResilienceRow, "resilience", given_by=("gxsim size",))
 
 

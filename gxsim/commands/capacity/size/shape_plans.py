@@ -2,28 +2,15 @@
 
 from collections import defaultdict
 from collections.abc import Callable, Sequence
-from typing import Annotated
 
 from gxsim.analysis.base.runs.parallel import map_failures
+from gxsim.analysis.capacity.sizing.mix_table import ShapePlanRow
 from gxsim.analysis.capacity.sizing.result import SCHEDULED, Sizing
 from gxsim.commands.capacity.size.resilience_table import explain_no_plan, total_monthly_cost
 from gxsim.loader.nodes.node_shape import TYPE, split_shape
-from gxsim.model.base.table import Row, Table, TableSchema
+from gxsim.model.base.table import Table, TableSchema
 
 MAX_SHAPES = 12  # Each takes a search of its own.
-
-
-class ShapePlanRow(Row, frozen=True):
-    """With several --shape options: the nodes to add if only one shape is used, cheapest first."""
-
-    shape: Annotated[str, "The shape as it was given, without its zone and price", "Shape"]
-    nodes: Annotated[int | None, "Nodes to add; empty: no plan was found", "Nodes to add"]
-    cost_per_month: Annotated[float | None, "What they cost in 730 hours; empty: unknown", "Cost per month"]
-    currency: Annotated[str, "Of that cost; empty where the prices name none"]
-    proven: Annotated[bool | None, "Whether no fewer nodes of this shape are enough; empty: no plan", "Proven fewest"]
-    why_not: Annotated[str, "Why no plan was found, or the reserve or target that it misses", "Why not"]
-
-
 SHAPE_PLANS = TableSchema.of(ShapePlanRow, "shape_plans", given_by=("gxsim size",))
 
 

@@ -35,7 +35,7 @@ from gxsim.commands.changes.review.fixes import (
     measure_finding,
     tabulate_measures,
 )
-from gxsim.model.base.table import Table
+from gxsim.model.base.table import AnyTable
 
 MAX_RECHECKED_PODS = 60  # in a larger cluster, a trial repeats only the rules and the failures that its fix is for
 
@@ -171,7 +171,7 @@ class _CheckFixes:
     def _reply(
         self,
         findings: Sequence[Finding],
-        tables: Mapping[str, Table],
+        tables: Mapping[str, AnyTable],
         measured: Mapping[Measure, float | None],
     ) -> TrialReply:
         harm = find_new_harm(self._problems.findings, findings)
@@ -184,7 +184,7 @@ def _is_of_cause(measure: Measure) -> bool:
     return measure.table == ROOT_CAUSES.name
 
 
-def _find_untimed(measures: Iterable[Measure], tables: Mapping[str, Table]) -> dict[Measure, float | None]:
+def _find_untimed(measures: Iterable[Measure], tables: Mapping[str, AnyTable]) -> dict[Measure, float | None]:
     """Mark those *measures* as undecided whose outage remains in *tables*, but was not simulated."""
     timed = (measure for measure in measures if _is_of_cause(measure) and measure.column)
     return {item: None for item in timed if any(row[item.column] is None for row in item.select_rows(tables))}

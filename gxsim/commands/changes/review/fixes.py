@@ -20,7 +20,7 @@ from gxsim.commands.changes.review.findings import (
     Finding,
     findings_table,
 )
-from gxsim.model.base.table import Table
+from gxsim.model.base.table import AnyTable
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.spec.suite import DATA_LOSS
 from gxsim.util.units import counted
@@ -88,7 +88,7 @@ def list_untried_fixes(findings: Iterable[Finding]) -> list[Fix]:
     return [describe_untried(as_plain_candidate(item), [build_trial_finding(item, ())]) for item in findings]
 
 
-def tabulate_measures(findings: Iterable[Finding]) -> dict[str, Table]:
+def tabulate_measures(findings: Iterable[Finding]) -> dict[str, AnyTable]:
     """Return the table in which a trial measures *findings*. It has no fixes, since those would need further trials."""
     return {FINDINGS.name: findings_table(findings, tabulate_fixes(()))}
 

@@ -20,6 +20,7 @@ from gxsim.analysis.failures.targets.mechanisms import Mechanism
 from gxsim.analysis.failures.targets.root_causes import (
     JudgedFailure,
     RootCause,
+    RootCauseRow,
     find_root_causes,
     find_workload,
     root_causes_table,
@@ -70,7 +71,7 @@ class ChangeCauses:
         # What is down after the change has no pods there, and so neither Services nor clients that show its reach.
         self.before = Judge(self.after.suite, ImpactClassifier(result.before.case, result.before.state))
 
-    def tabulate(self) -> Table:
+    def tabulate(self) -> Table[RootCauseRow]:
         """Return the table ``root_causes``: the outages of the change itself, and then those of later failures."""
         first, last = self._result.revisions
         during, later = [], []

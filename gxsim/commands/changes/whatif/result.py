@@ -41,21 +41,25 @@ from gxsim.kube.state import ClusterState
 from gxsim.kube.state.usage import UsageCoverage
 from gxsim.loader.control_plane.nodes import remove_nodes_from_model
 from gxsim.model.base.notes import UNKNOWN, Action, NoGap, Note
-from gxsim.model.base.table import Column, Row, Table, TableSchema
+from gxsim.model.base.table import AnyTable, Repeated, Row, Table, TableSchema
 from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.node_pool import find_pool
 from gxsim.simulation.storage.replica_disks import ReplicaDisks
 from gxsim.util.memory_files import MemoryFile
 
-FIGURES_BY_CHANGE = TableSchema(
-    "figures",
-    "Metrics before and after each change",
-    (
-        Column("figure", str, "Name of the metric", "Metric"),
-        Column("CHANGE", float, "Its value before all changes, and after each; empty: there is none"),
-    ),
-    given_by=("gxsim whatif",),
-)
+
+class FigureRow(Row, frozen=True):
+    """Metrics before and after each change."""
+
+    figure: Annotated[str, "Name of the metric", "Metric"]
+    values: Annotated[
+        Mapping[str, float | None],
+        Repeated("CHANGE"),
+        "Its value before all changes, and after each; empty: there is none",
+    ]
+
+
+FIGURES_BY_CHANGE = TableSchema.of(FigureRow, "figures", given_by=("gxsim whatif",))
 
 
 class ChangeStepRow(Row, frozen=True):
@@ -96,7 +100,7 @@ class WhatIf(CommandResult):
     before: Placed
     after: Placed
     names: tuple[str, ...]
-    figures: Table
+    figures: Table[FigureRow]
     steps: Table[ChangeStepRow]
     usage: UsageCoverage = UsageCoverage()
     difference: Difference
@@ -104,7 +108,7 @@ class WhatIf(CommandResult):
     notes_on_changes: tuple[Note, ...] = ()
     revisions: tuple[Revision, Revision] = field(repr=False)
     find_fixes: Callable[[WhatIf], list[Fix]] = field(repr=False)
-    tabulate_causes: Callable[[WhatIf], Table] = field(repr=False)
+    tabulate_causes: Callable[[WhatIf], Table[RootCauseRow]] = field(repr=False)
     suite: Suite = field(default_factory=Suite, repr=False)
     given_changes: tuple[Change, ...] = field(default=(), repr=False)  # if empty, the revisions tell them
     variables: Mapping[str, str] | None = field(default=None, repr=False)
@@ -244,7 +248,7 @@ class WhatIf(CommandResult):
         return self.more_waiting(namespace) > 0 or difference.in_namespace(namespace).fails
 
     @property
-    def tables(self) -> Mapping[str, Table]:
+    def tables(self) -> Mapping[str, AnyTable]:
         return {
             **tables_by_name(self.figures, self.steps),
             **self.difference.tables,

@@ -29,7 +29,7 @@ from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.load_options import LoadOptions
 from gxsim.loader.nodes.node_shape import EXAMPLE
 from gxsim.model.base.input_limits import LIMIT_FACTOR, format_limit
-from gxsim.model.base.table import Table
+from gxsim.model.base.table import AnyTable
 from gxsim.model.spec.expectation import ALERT_METRICS
 from gxsim.monitoring.base.run import MonitoredRun
 from gxsim.monitoring.diagnosis.alert_tables import alert_tables, attribution_notes
@@ -164,7 +164,7 @@ def _simulate_matrix(runs: AlertRuns, namespace: str) -> Alerting:
     return replace(result, fixes=tabulate_fixes([*find_fixes(result), *list_gap_needs(result.beginning)]))
 
 
-def _denied_tables(runs: AlertRuns, run: MonitoredRun) -> list[Table]:
+def _denied_tables(runs: AlertRuns, run: MonitoredRun) -> list[AnyTable]:
     """Return the table of denied monitoring connections as a list, which is empty without NetworkPolicies."""
     return [denied_monitoring_table(run, runs.setup)] if run.health.denials else []
 
@@ -176,7 +176,7 @@ def _simulate_failure(runs: AlertRuns, failure: Failure) -> FailureOutcome:
     return outcome._replace(failure=outcome.failure._replace(name=failure.title, subjects=frozenset()))
 
 
-def _beginning(runs: AlertRuns, tables: Mapping[str, Table]) -> InputSummary:
+def _beginning(runs: AlertRuns, tables: Mapping[str, AnyTable]) -> InputSummary:
     """Summarize the input and its initial state, adding the notes on monitoring and on the result *tables*."""
     policy_notes = uncertain_denial_notes(tables["refused_connections"]) if "refused_connections" in tables else ()
     return summarise_monitored_input(runs.start, runs.setup).with_notes(

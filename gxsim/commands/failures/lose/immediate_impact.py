@@ -17,7 +17,7 @@ from gxsim.analysis.base.runs.runner import SimulationStart
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.failures.outage.find_impacts import find_impacts, outage_impacts
 from gxsim.analysis.failures.outage.immediate_failure import record_immediate_failure
-from gxsim.analysis.failures.outage.impact import Impact, impacts_table
+from gxsim.analysis.failures.outage.impact import Impact, ImpactSummaryRow, impacts_table
 from gxsim.analysis.failures.outage.impact_classes import ImpactClassifier
 from gxsim.analysis.failures.targets.assessment import Assessment
 from gxsim.analysis.failures.targets.root_causes import RootCause, root_causes_table
@@ -25,15 +25,15 @@ from gxsim.analysis.fixes.advice.lazy_fixes import LazyFixes
 from gxsim.analysis.fixes.advice.needs import with_needs
 from gxsim.analysis.inputs.input_summary import InputSummary, summarise_input
 from gxsim.analysis.inputs.missing_kinds import add_missing_kind_notes
-from gxsim.commands.failures.lose.result import SERVICES_AFTER_LOSS
+from gxsim.commands.failures.lose.result import SERVICES_AFTER_LOSS, ServiceAfterLossRow
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.scenario.targets import ObjectTarget, find_target
-from gxsim.model.base.table import Table
+from gxsim.model.base.table import AnyTable, Table
 from gxsim.model.k8s.names import is_in_namespace
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import Outage, OutageKind, find_outages
-from gxsim.simulation.results.health import FAILING, outage_table
+from gxsim.simulation.results.health import FAILING, FailingRow, outage_table
 from gxsim.simulation.results.scope import is_in_scope
 from gxsim.simulation.results.services import service_table
 
@@ -46,9 +46,9 @@ class ImmediateImpact(CommandResult):
     impacts: tuple[Impact, ...]
     down: tuple[str, ...]
     at_risk: tuple[str, ...]
-    services: Table
-    failing_objects: Table
-    impact_rows: Table
+    services: Table[ServiceAfterLossRow]
+    failing_objects: Table[FailingRow]
+    impact_rows: Table[ImpactSummaryRow]
     beginning: InputSummary
     assessment: Assessment | None = field(default=None, repr=False, compare=False)
     judged: Assessment | None = field(default=None, repr=False, compare=False)  # also without a suite
@@ -65,7 +65,7 @@ class ImmediateImpact(CommandResult):
         return self.judged.root_causes if self.judged else ()
 
     @property
-    def tables(self) -> Mapping[str, Table]:
+    def tables(self) -> Mapping[str, AnyTable]:
         """The tables by name."""
         return {
             **super(ImmediateImpact, self).tables,
@@ -133,7 +133,7 @@ def _find_target(start: SimulationStart, name: str, namespace: str) -> ObjectTar
         return find_target(start.state, name, namespace, domains=start.case.model.failure_domains)
 
 
-def _services_table(health: Health, namespace: str) -> Table:
+def _services_table(health: Health, namespace: str) -> Table[ServiceAfterLossRow]:
     """Build the table ``services``, leaving the columns that depend on recovery empty."""
     series = [service for service in health.services if is_in_namespace(service.name, namespace)]
     unknown = dict.fromkeys(column.name for column in SERVICES_AFTER_LOSS.columns)
@@ -145,7 +145,7 @@ def _services_table(health: Health, namespace: str) -> Table:
     return SERVICES_AFTER_LOSS.table(rows)
 
 
-def _failing_table(health: Health, outages: Sequence[Outage]) -> Table:
+def _failing_table(health: Health, outages: Sequence[Outage]) -> Table[FailingRow]:
     """Build the table ``failing`` without durations, which depend on recovery."""
     rows = outage_table(health, outages, BEGIN_S).records()
     return FAILING.build(structs.replace(row, failing_s=None, may_fail_s=None) for row in rows)

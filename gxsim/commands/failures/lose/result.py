@@ -37,7 +37,7 @@ from gxsim.kube.state.node_pools import PoolActivity
 from gxsim.loader.case import Case
 from gxsim.loader.scenario.targets import DOMAIN, LABELS, POOL, ObjectTarget
 from gxsim.model.base.object_ref import ObjectRef
-from gxsim.model.base.table import Row, Table, TableSchema
+from gxsim.model.base.table import AnyTable, Row, Table, TableSchema
 from gxsim.model.k8s.names import is_in_namespace
 from gxsim.model.k8s.node import ZONE_LABELS, zone_of
 from gxsim.model.k8s.node_pool import find_pool
@@ -64,6 +64,9 @@ from gxsim.simulation.results.ranges import (
     JOB,
     LAST_BACK,
     LOST_VOTER,
+    NO_MAJORITY,
+    NO_POD,
+    NOT_BACK,
     OUT_OF_MEMORY,
     POD,
     REFUSED,
@@ -307,7 +310,7 @@ class LossAnswer(CommandResult):
     repeats: RepeatedRuns = field(default_factory=RepeatedRuns)
     assessment: Assessment | None = field(default=None, repr=False, compare=False)
     judged: Assessment | None = field(default=None, repr=False, compare=False)
-    advice: Mapping[str, Table] = field(default_factory=dict)
+    advice: Mapping[str, AnyTable] = field(default_factory=dict)
     lazy_fixes: LazyFixes = field(default_factory=LazyFixes, repr=False, compare=False)
 
     @property
@@ -367,7 +370,7 @@ class LossAnswer(CommandResult):
         return replace(FinalState.of_run(self.case, timeline, when, self.notes, self.state), failed_zones=zones)
 
     @property
-    def tables(self) -> Mapping[str, Table]:
+    def tables(self) -> Mapping[str, AnyTable]:
         """The tables by name. ``advice`` and ``recovery_actions`` are computed on first access."""
         tables = {**super(LossAnswer, self).tables, **tables_by_name(impacts_table(self.impacts))}
         tables |= tables_by_name(connection_error_table(self.errors), self.fixes)
@@ -586,6 +589,14 @@ def _rank_downtime(row: ServiceAfterLossRow | UnselectedWorkloadRow) -> tuple[bo
 def extract_failure_metrics(result: LossAnswer) -> RunMetrics:
     """Extract the metrics of one run for the table ``ranges``."""
     metrics = extract_metrics(result.tables) | dict.fromkeys(_damage_flags(result), 1.0)
+    downtimes: list[tuple[MetricKey, LostQuorumRow | UnselectedWorkloadRow]] = [
+        *((MetricKey(GROUP, row.group, NO_MAJORITY), row) for row in result.lost_majorities.records()),
+        *((MetricKey(WORKLOAD, row.workload, NO_POD), row) for row in result.workloads.records()),
+    ]
+    for metric, row in downtimes:
+        metrics[metric] = max(float(row.none_s), metrics.get(metric, 0.0))
+        if row.none_s and row.none_to_s is None:
+            metrics[flag_metric(metric.kind, metric.object, NOT_BACK)] = 1.0
     for rejected in result.refused_by_webhooks.records():
         if rejected.created_s is not None:
             metrics[MetricKey(WORKLOAD, rejected.workload, REFUSED_FOR)] = rejected.created_s - rejected.refused_from_s

@@ -209,8 +209,8 @@ class ResultBuilder:
         fixed_or_headless = {
             service.key for service in state.cluster.services if service.selector is None or service.headless
         }
-        waiting = self._find_waiting_for_nodes(services, service_pods)
-        waiting |= self._find_waiting_for_nodes(workloads, workload_pods)
+        waiting = self._find_waiting_for_nodes({row.service: row for row in services.records()}, service_pods)
+        waiting |= self._find_waiting_for_nodes({row.workload: row for row in workloads.records()}, workload_pods)
         return LossAnswer(
             pools=self._find_pool_response(waiting),
             health=self.failure.health,
@@ -470,14 +470,12 @@ class ResultBuilder:
             uncertain=frozenset(vertex.key for vertex in find_uncertain_recoveries(self.failure)),
         )
 
-    def _find_waiting_for_nodes(self, table: Table, pods_by_name: Mapping[str, list[int]]) -> frozenset[str]:
-        """Return the names in *table* that stay down only until a per-pod node starts, as on Fargate."""
-        name_column = next(iter(table.columns))
-        still_down = (
-            row[name_column]
-            for row in table.rows()
-            if row["none_s"] and (row["none_to_s"] or np.inf) >= self.failure.ends_s
-        )
+    def _find_waiting_for_nodes(
+        self, rows: Mapping[str, ServiceAfterLossRow | UnselectedWorkloadRow], pods_by_name: Mapping[str, list[int]]
+    ) -> frozenset[str]:
+        """Return the names in *rows* that stay down only until a per-pod node starts, as on Fargate."""
+        ends_s = self.failure.ends_s
+        still_down = (name for name, row in rows.items() if row.none_s and (row.none_to_s or np.inf) >= ends_s)
         return frozenset(
             name
             for name in still_down

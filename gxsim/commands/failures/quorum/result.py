@@ -11,7 +11,7 @@ from gxsim.analysis.failures.outage.impact import Impact, worst_verdict
 from gxsim.analysis.failures.outage.quorum_domains import Voters
 from gxsim.analysis.inputs.input_summary import InputSummary
 from gxsim.loader.case import Case
-from gxsim.model.base.table import Table
+from gxsim.model.base.table import AnyTable, Table
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -22,7 +22,7 @@ class QuorumAnswer(CommandResult):
     """
 
     case: Case
-    tables: Mapping[str, Table] = field()
+    tables: Mapping[str, AnyTable] = field()
     beginning: InputSummary
     impacts: tuple[Impact, ...] = ()
     assumed_groups: tuple[str, ...] = ()  # the input does not show that their members belong together

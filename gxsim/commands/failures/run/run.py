@@ -12,7 +12,7 @@ from gxsim.analysis.failures.outage.find_impacts import add_impacts, race_impact
 from gxsim.analysis.failures.outage.impact import impacts_table
 from gxsim.analysis.failures.outage.impact_classes import ImpactClassifier
 from gxsim.analysis.failures.outage.overloads import with_process_gap
-from gxsim.analysis.failures.outage.races import RACES, races_in_namespace, try_orders
+from gxsim.analysis.failures.outage.races import RACES, RaceRow, races_in_namespace, try_orders
 from gxsim.analysis.failures.targets.root_causes import ROOT_CAUSES, root_causes_table
 from gxsim.analysis.fixes.advice.advice_tables import AdviceTables, with_fixes
 from gxsim.analysis.fixes.advice.lazy_fixes import LazyFixes
@@ -111,7 +111,7 @@ def with_run_fixes(
     return replace(result, advice=advice, tables=tables)
 
 
-def _find_scenario_races(result: Result) -> Table:
+def _find_scenario_races(result: Result) -> Table[RaceRow]:
     """Tabulate the outcomes that depend on scheduling order, if the Scenario is a single, fixed incident."""
     scenario, events = result.case.scenario, result.timeline.fault_events
     if result.start is None or not 0 < len(events) <= MAX_FAULT_EVENTS or has_random_faults(scenario.faults):

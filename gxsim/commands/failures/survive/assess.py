@@ -78,7 +78,7 @@ from gxsim.kube.state.usage import usage_coverage
 from gxsim.loader.case import Case
 from gxsim.loader.files.problems import raise_if_any_left_out
 from gxsim.model.base.notes import Action
-from gxsim.model.base.table import Table
+from gxsim.model.base.table import AnyTable
 from gxsim.model.spec.suite import Disruption
 from gxsim.simulation.dependencies.denied_dependencies import find_initial_denials
 from gxsim.simulation.dependencies.graph import GROUP, SERVICE, service_vertex
@@ -476,7 +476,7 @@ def _with_damages(survival: Survival, sweep: FailureSweep, damages: Sequence[Dam
     return with_assessment(survival)
 
 
-def _pool_tables_by_loss(damages: Sequence[Damage]) -> list[Table]:
+def _pool_tables_by_loss(damages: Sequence[Damage]) -> list[AnyTable]:
     """Build the tables ``new_nodes_by_loss`` and ``pool_refusals_by_loss``."""
     return [
         schema.table(

@@ -6,7 +6,7 @@ from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Any, Unpack, cast
 
-from gxsim.analysis.base.fix_table import tabulate_fixes
+from gxsim.analysis.base.fix_table import FixRow, tabulate_fixes
 from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.fixes.edits.edits import Changes, list_changes
@@ -98,7 +98,7 @@ class Audit(CommandResult):
     claims: Table[ClaimRow]
     assertions: Table[AssertionRow]
     contradictions: Table[ContradictionRow]
-    fixes: Table
+    fixes: Table[FixRow]
     name: str
     fail_on: str
     case: Case

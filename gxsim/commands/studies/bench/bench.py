@@ -12,10 +12,10 @@ from typing import Annotated, Literal, Unpack, cast, get_args
 
 from msgspec import structs
 
-from gxsim.analysis.base.fix_table import Fix, Label, tabulate_fixes
+from gxsim.analysis.base.fix_table import Fix, FixRow, Label, tabulate_fixes
 from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.failures.targets.exceptions import EXCEPTIONS, ExceptionTracker
+from gxsim.analysis.failures.targets.exceptions import EXCEPTIONS, ExceptionRow, ExceptionTracker
 from gxsim.analysis.failures.targets.suite import merge_suites, resolve_suite
 from gxsim.analysis.fixes.edits.edits import Change, Changes, list_changes
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
@@ -41,7 +41,7 @@ from gxsim.loader.files.in_memory import Document, File, accepts_in_memory
 from gxsim.loader.files.reader import read_one
 from gxsim.loader.scenario.suites import SuiteFile, parse_suite
 from gxsim.model.base.notes import Gap, Note
-from gxsim.model.base.table import Column, Row, Table, TableSchema
+from gxsim.model.base.table import AnyTable, Column, Row, Table, TableSchema
 from gxsim.model.spec.placement_metrics import HIGHER, LOWER, NEITHER, SIMULATED_METRICS
 from gxsim.model.spec.suite import ALL_FIGURES, SCORE, Accepted, BenchSuite, Disruption, with_current_names
 from gxsim.util.sentences import Option, Sentence
@@ -68,7 +68,7 @@ MAX_NAMED_PODS = 3
 EPSILON = 1e-6  # metrics are rounded to six decimals
 MIN_SLOWDOWN_CPU_S = 0.1  # a placement of a few milliseconds can double by noise alone
 
-BENCH_FIGURES = TableSchema(
+BENCH_FIGURES = TableSchema[Row](
     "figures",
     "One row per case of the suite",
     (
@@ -144,7 +144,7 @@ class BenchResult(CommandResult):
     measured: Sequence[CaseMeasurement]
     findings: Sequence[MetricComparison] | None
     left_out: Mapping[str, str]
-    exceptions: Table = field(default_factory=lambda: EXCEPTIONS.build(()))
+    exceptions: Table[ExceptionRow] = field(default_factory=lambda: EXCEPTIONS.build(()))
     uncompared: Sequence[str] = ()
 
     @property
@@ -158,7 +158,7 @@ class BenchResult(CommandResult):
         return [finding for finding in self.findings or () if has_failure([finding])]
 
     @property
-    def fixes(self) -> Table:
+    def fixes(self) -> Table[FixRow]:
         """The advice."""
         needs = (need for case in self.measured for need in list_gap_needs(case.beginning))
         return tabulate_fixes([*_find_fixes(self.failures), *needs])
@@ -188,7 +188,7 @@ class BenchResult(CommandResult):
         return tuple(dict.fromkeys(note for case in self.measured if case.beginning for note in case.beginning.notes))
 
     @property
-    def tables(self) -> Mapping[str, Table]:
+    def tables(self) -> Mapping[str, AnyTable]:
         """The tables ``figures`` and ``fixes``, plus ``gate`` and ``exceptions`` if there are any."""
         metrics = BENCH_FIGURES.table(
             {"case": case.name, **{name: case.figures.get(name) for name in ALL_FIGURES}, "speed": case.speed}

@@ -25,7 +25,7 @@ from gxsim.errors import ExpectationError
 from gxsim.loader.case import Case
 from gxsim.loader.files.fields import suggest_name
 from gxsim.model.base.notes import Gap
-from gxsim.model.base.table import Table
+from gxsim.model.base.table import AnyTable
 from gxsim.model.spec.expectation import MEASURES, Expectation
 from gxsim.model.spec.scenario import Scenario
 from gxsim.simulation.dependencies.build import get_graph
@@ -108,7 +108,7 @@ class StudyMetric:
         """Return *time_s* as the value or, for a comparison, whether it satisfies the comparison."""
         return MetricValue(float(self.expectation.holds(time_s)) if self.unit == HOLDS else time_s, remark)
 
-    def read_from_run(self, tables: Mapping[str, Table], excluded: Collection[str]) -> MetricValue:
+    def read_from_run(self, tables: Mapping[str, AnyTable], excluded: Collection[str]) -> MetricValue:
         """Read the metric from the *tables* of a run. A ``downtime`` pattern skips the *excluded* Services."""
         name, argument = self.expectation.measure, self.expectation.argument
         try:
@@ -127,7 +127,7 @@ class StudyMetric:
         return MetricValue(float(verdict.holds), remark)
 
 
-def _read_metric(tables: Mapping[str, Table], name: str, argument: str) -> MetricValue:
+def _read_metric(tables: Mapping[str, AnyTable], name: str, argument: str) -> MetricValue:
     """Read the metric *name* for the objects that match *argument* from the *tables* of a run.
 
     The result has a remark if the value looks good only because something worse happens, such as a low p99 latency
@@ -154,7 +154,7 @@ def _without_queued(phase: PathRow) -> PathRow:
     return structs.replace(phase, answered=max(0, phase.answered - queued))
 
 
-def _downtime_s(tables: Mapping[str, Table], pattern: str, excluded: Collection[str]) -> tuple[float, str]:
+def _downtime_s(tables: Mapping[str, AnyTable], pattern: str, excluded: Collection[str]) -> tuple[float, str]:
     """Return the total downtime of the Services that match *pattern*, and a remark. Raises LookupError if none do."""
     rows = {row.object: row for row in UPTIME.read(tables) if row.kind == SERVICE}
     names = [name for name in rows if name == pattern or (fnmatchcase(name, pattern) and name not in excluded)]

@@ -9,7 +9,7 @@ from typing import Any
 import numpy as np
 
 from gxsim.analysis.base.assumed_load import Assumption
-from gxsim.analysis.base.fix_table import tabulate_fixes
+from gxsim.analysis.base.fix_table import FixRow, tabulate_fixes
 from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.inputs.input_summary import InputSummary
@@ -27,8 +27,12 @@ from gxsim.commands.studies.sweep.tables import (
     POINTS,
     RUNS,
     SENSITIVITY,
+    AxesRow,
+    FailedRunRow,
     PointNoteRow,
+    PointRow,
     SensitivityRow,
+    StudyRunRow,
     with_axes,
 )
 from gxsim.commands.studies.sweep.worker import RunOutcome
@@ -36,7 +40,7 @@ from gxsim.model.base.table import Table, TableSchema
 from gxsim.model.spec.expectation import REQUIRED_DATA_PLANE
 from gxsim.util.units import listed
 
-Row = dict[str, Any]
+AxisCells = tuple[int, dict[str, Any], dict[str, float | None]]  # the fields of an AxesRow
 Outcomes = Sequence[Sequence[RunOutcome]]  # indexed by point, then by run
 # A missing object is not a typo here: that would have ended the study.
 ABSENT = "the measured object has no pods or is absent at this point"
@@ -51,26 +55,30 @@ class Sweep(CommandResult):
     """
 
     plan: StudyPlan
-    points: Table
+    points: Table[PointRow]
     sensitivity: Table[SensitivityRow]
-    runs: Table
-    failed_runs: Table
+    runs: Table[StudyRunRow]
+    failed_runs: Table[FailedRunRow]
     point_notes: Table[PointNoteRow]
-    fixes: Table = field(default_factory=lambda: tabulate_fixes(()))
+    fixes: Table[FixRow] = field(default_factory=lambda: tabulate_fixes(()))
     beginning: InputSummary
     bases: Mapping[int, DowntimeBasis]
     played: int
     resumed: int
 
-    def of_measure(self, index: int = 0) -> list[Row]:
+    def of_measure(self, index: int = 0) -> list[PointRow]:
         """Return the rows of ``points`` for the metric *index*, ordered by point number."""
-        columns = {name: values[index :: len(self.plan.measures)] for name, values in self.points.columns.items()}
-        return [*Table(self.points.schema, columns).rows()]
+        return self.points.records()[index :: len(self.plan.measures)]
 
     @property
-    def ranking(self) -> list[Row]:
+    def ranked_points(self) -> list[PointRow]:
         """The ranked rows of the first metric, best first."""
-        return sorted((row for row in self.of_measure() if row["rank"]), key=lambda row: row["rank"])
+        return sorted((row for row in self.of_measure() if row.rank), key=lambda row: row.rank or 0)
+
+    @property
+    def ranking(self) -> list[dict[str, Any]]:
+        """The ranked rows of the first metric, best first, with their cells by column name."""
+        return list(self.points.schema.build(self.ranked_points).rows())
 
     def influences(self, index: int = 0) -> list[SensitivityRow]:
         """Return the rows of ``sensitivity`` for the metric *index*."""
@@ -88,7 +96,7 @@ class Sweep(CommandResult):
         The first measure is left out, even if it is an expectation.
         """
         indexes = (index for index, measure in enumerate(self.plan.measures) if index and measure.unit == HOLDS)
-        return {index: [point["least"] == 1 for point in self.of_measure(index)] for index in indexes}
+        return {index: [point.least == 1 for point in self.of_measure(index)] for index in indexes}
 
     def list_unmet(self, points: Sequence[int]) -> list[str]:
         """List the ``expectations`` that fail in some run at any of the point numbers *points*."""
@@ -118,15 +126,15 @@ class Sweep(CommandResult):
 
         UNKNOWN if a run failed or no point is ranked. None for a study that only compares values.
         """
-        ranking = self.ranking
+        ranking = self.ranked_points
         if not ranking or len(self.failed_runs):
             return Verdict.UNKNOWN
         expectations = [index for index, measure in enumerate(self.plan.measures) if measure.unit == HOLDS]
         if not expectations:
             return None
-        judged = {ranking[0]["point"]} if self.has_study else {0, *(point["point"] for point in ranking)}
-        points = (point for index in expectations for point in self.of_measure(index) if point["point"] in judged)
-        return derive_verdict(is_at_risk=any(point["least"] != 1 for point in points))
+        judged = {ranking[0].point} if self.has_study else {0, *(point.point for point in ranking)}
+        points = (point for index in expectations for point in self.of_measure(index) if point.point in judged)
+        return derive_verdict(is_at_risk=any(point.least != 1 for point in points))
 
 
 def is_noise(influence: SensitivityRow) -> bool:
@@ -143,14 +151,14 @@ def build_result(plan: StudyPlan, outcomes: Outcomes, resumed: int) -> Sweep:
     restored = {workload for runs in outcomes for outcome in runs for workload in outcome.basis.restored}
     outcomes = [[_mask_incomparable(plan, outcome, restored) for outcome in runs] for runs in outcomes]
 
-    def table(schema: TableSchema, rows: Iterable[Row]) -> Table:
+    def table[R: AxesRow](schema: TableSchema[R], rows: Iterable[R]) -> Table[R]:
         names = [axis.name for axis in plan.dimensions], [axis.name for axis in plan.dimensions if axis.has_units]
-        return with_axes(schema, *names).table(row | axes[row["point"]] for row in rows)
+        return with_axes(schema, *names).build(rows)
 
     notes = dict.fromkeys((point, note) for point, runs in enumerate(outcomes) for note in _notes(runs, outcomes[0]))
     assumptions = {note for runs in outcomes for outcome in runs for note in outcome.assumptions}
     failed = (
-        {"point": point, "seed": plan.seed(run), "error": outcome.error, "command": plan.replay(point, run)}
+        FailedRunRow(*axes[point], plan.seed(run), outcome.error, plan.replay(point, run))
         for point, runs in enumerate(outcomes)
         for run, outcome in enumerate(runs)
         if outcome.error
@@ -158,9 +166,9 @@ def build_result(plan: StudyPlan, outcomes: Outcomes, resumed: int) -> Sweep:
     gaps = (gap for runs in outcomes for outcome in runs for gap in outcome.list_gaps())
     return Sweep(
         plan=plan,
-        points=table(POINTS, _point_rows(plan, outcomes)),
+        points=table(POINTS, _point_rows(plan, outcomes, axes)),
         sensitivity=SENSITIVITY.build(_sensitivity_rows(plan, outcomes)),
-        runs=table(RUNS, _run_rows(plan, outcomes)),
+        runs=table(RUNS, _run_rows(plan, outcomes, axes)),
         failed_runs=table(FAILED_RUNS, failed),
         point_notes=POINT_NOTES.build(
             PointNoteRow(point=point, note=note, assumed=note in assumptions)
@@ -195,26 +203,25 @@ def _notes(runs: Sequence[RunOutcome], baseline: Sequence[RunOutcome]) -> Iterat
         yield f"{note}, unlike in the baseline"
 
 
-def _axis_cells(plan: StudyPlan, point: int) -> Row:
+def _axis_cells(plan: StudyPlan, point: int) -> AxisCells:
     """Return the table cells with the axis values of *point*. They are None for point 0."""
-    row: Row = {}
+    values, numbers = {}, {}
     for axis, value in plan.values(point) or [(axis, None) for axis in plan.dimensions]:
-        row[axis.name] = value if not point or (axis.notation and not axis.has_units) else format_axis_value(value)
+        values[axis.name] = value if not point or (axis.notation and not axis.has_units) else format_axis_value(value)
         if axis.notation and axis.has_units:
-            row[axis.name + NUMBER] = float(axis.notation.read(value)) if point else None
-    return row
+            numbers[axis.name + NUMBER] = float(axis.notation.read(value)) if point else None
+    return point, values, numbers
 
 
-def _run_rows(plan: StudyPlan, outcomes: Outcomes) -> Iterator[Row]:
+def _run_rows(plan: StudyPlan, outcomes: Outcomes, axes: Sequence[AxisCells]) -> Iterator[StudyRunRow]:
     """Yield the rows of the ``runs`` table, one per run and metric."""
     for point, runs in enumerate(outcomes):
         for run, outcome in enumerate(runs):
             for measure, (value, remark, _) in zip(plan.measures, outcome.observations, strict=False):
-                named = {"point": point, "seed": plan.seed(run), "measure": measure.text, "unit": measure.unit}
-                yield named | {"value": value, "remark": remark}
+                yield StudyRunRow(*axes[point], plan.seed(run), measure.text, measure.unit, value, remark)
 
 
-def _point_rows(plan: StudyPlan, outcomes: Outcomes) -> Iterator[Row]:
+def _point_rows(plan: StudyPlan, outcomes: Outcomes, axes: Sequence[AxisCells]) -> Iterator[PointRow]:
     """Yield the rows of the ``points`` table, one per point and metric."""
     ranks = _ranks(plan, outcomes)
     best = metric_values(outcomes[next(iter(ranks))], 0) if ranks else []
@@ -224,13 +231,8 @@ def _point_rows(plan: StudyPlan, outcomes: Outcomes) -> Iterator[Row]:
         is_like_best = all(map(math.isfinite, first)) and (
             gap == 0 if low is None or high is None else low <= 0 <= high
         )
-        precise = plan.precision and t_interval(first).low is not None and not needs_more_runs(plan, runs)
+        precise = (t_interval(first).low is not None and not needs_more_runs(plan, runs)) if plan.precision else None
         rarity = describe_rare_fault(fault_exposures(runs))
-        point_cells = {
-            "rank": ranks.get(point),
-            "like_best": is_like_best if point in ranks else None,
-            "precise": precise,
-        }
         for index, measure in enumerate(plan.measures):
             values = metric_values(runs, index)
             observations = [outcome.observations[index] for outcome in runs if not outcome.error]
@@ -240,17 +242,19 @@ def _point_rows(plan: StudyPlan, outcomes: Outcomes) -> Iterator[Row]:
                 *(remark if exists else ABSENT for _, remark, exists in observations),
                 rarity,
             )
-            yield {
-                "point": point,
-                "measure": measure.text,
-                "unit": measure.unit,
-                **estimate_mean(values, measure.unit)._asdict(),
-                "least": min(values, default=None),
-                "most": max(values, default=None),
-                "runs": len(values),
-                **point_cells,
-                "remark": next(filter(None, remarks), ""),
-            }
+            yield PointRow(
+                *axes[point],
+                measure.text,
+                measure.unit,
+                *estimate_mean(values, measure.unit),
+                least=min(values, default=None),
+                most=max(values, default=None),
+                runs=len(values),
+                rank=ranks.get(point),
+                like_best=is_like_best if point in ranks else None,
+                precise=precise,
+                remark=next(filter(None, remarks), ""),
+            )
 
 
 def _mean(outcomes: Sequence[RunOutcome], measure: int) -> float:

@@ -1,59 +1,79 @@
 """The tables of ``gxsim sweep`` and ``gxsim diff --runs``."""
 
-from dataclasses import replace
+import math
+from collections.abc import Mapping
 from typing import Annotated
 
-from gxsim.model.base.table import Column, Row, TableSchema
+from gxsim.model.base.table import Repeated, Row, TableSchema
 
 SWEEP, NUMBER = ("gxsim sweep",), "_number"
-_POINT = Column("point", int, "Number of the point; 0 is the baseline, the unchanged input", "Point")
-_AXIS = Column("AXIS", str, "Value of each axis, as written in the Study")
-_AMOUNT = Column(f"AXIS{NUMBER}", float, "Value in seconds, cores or bytes, for an axis with units")
-_SEED = Column("seed", int, "Seed of the run", "Seed")
-_MEASURE = Column("measure", str, "What is measured", "Measure")
-_UNIT = Column("unit", str, "duration (seconds), percent, count, or holds: 1 where a comparison holds, else 0")
-_REMARK = Column("remark", str, "Why the value is unknown or may be optimistic")
+_Point = Annotated[int, "Number of the point; 0 is the baseline, the unchanged input", "Point"]
+_Seed = Annotated[int, "Seed of the run", "Seed"]
+_Measure = Annotated[str, "What is measured", "Measure"]
+_Unit = Annotated[str, "duration (seconds), percent, count, or holds: 1 where a comparison holds, else 0"]
+_Remark = Annotated[str, "Why the value is unknown or may be optimistic"]
 
-POINTS = TableSchema(
-    "points",
-    "Each measure at each point of a study, over its runs",
-    (
-        *(_POINT, _AXIS, _AMOUNT, _MEASURE, _UNIT),
-        Column("mean", float, "Mean of the runs that have a value"),
-        Column("low", float, "Lower end of the 95% confidence interval; empty for a single run"),
-        Column("high", float, "Upper end of that interval"),
-        Column("least", float, "Minimum over the runs"),
-        Column("most", float, "Maximum over the runs"),
-        Column("runs", int, "Runs that have a value", "Runs"),
-        Column("rank", int, "1 for the best point; empty where a run has no value of the first measure", "Rank"),
-        Column("like_best", bool, "Whether the first measure is statistically tied with the best point"),
-        Column("precise", bool, "Whether the first measure reached the target precision; empty if none is set"),
-        _REMARK,
-    ),
-    SWEEP,
-)
-RUNS = TableSchema(
-    "runs",
-    "Each measure in each run of a study",
-    (_POINT, _AXIS, _AMOUNT, _SEED, _MEASURE, _UNIT, Column("value", float, "Its value"), _REMARK),
-    SWEEP,
-)
-FAILED_RUNS = TableSchema(
-    "failed_runs",
-    "Runs of a study that failed",
-    (
-        *(_POINT, _AXIS, _AMOUNT, _SEED),
-        Column("error", str, "Why the run failed", "Error"),
-        Column("command", str, "Command that repeats the run", "Command"),
-    ),
-    SWEEP,
-)
+
+class AxesRow(Row, frozen=True):
+    """The columns that identify a point."""
+
+    point: _Point
+    axes: Annotated[Mapping[str, str | None], Repeated("AXIS"), "Value of each axis, as written in the Study"]
+    numbers: Annotated[
+        Mapping[str, float | None],
+        Repeated(f"AXIS{NUMBER}"),
+        "Value in seconds, cores or bytes, for an axis with units",
+    ]
+
+
+class PointRow(AxesRow, frozen=True):
+    """Each measure at each point of a study, over its runs."""
+
+    measure: _Measure
+    unit: _Unit
+    mean: Annotated[float | None, "Mean of the runs that have a value"]
+    low: Annotated[float | None, "Lower end of the 95% confidence interval; empty for a single run"]
+    high: Annotated[float | None, "Upper end of that interval"]
+    least: Annotated[float | None, "Minimum over the runs"]
+    most: Annotated[float | None, "Maximum over the runs"]
+    runs: Annotated[int, "Runs that have a value", "Runs"]
+    rank: Annotated[int | None, "1 for the best point; empty where a run has no value of the first measure", "Rank"]
+    like_best: Annotated[bool | None, "Whether the first measure is statistically tied with the best point"]
+    precise: Annotated[bool | None, "Whether the first measure reached the target precision; empty if none is set"]
+    remark: _Remark
+
+    @property
+    def mean_or_nan(self) -> float:
+        return math.nan if self.mean is None else self.mean
+
+
+class StudyRunRow(AxesRow, frozen=True):
+    """Each measure in each run of a study."""
+
+    seed: _Seed
+    measure: _Measure
+    unit: _Unit
+    value: Annotated[float | None, "Its value"]
+    remark: _Remark
+
+
+class FailedRunRow(AxesRow, frozen=True):
+    """Runs of a study that failed."""
+
+    seed: _Seed
+    error: Annotated[str, "Why the run failed", "Error"]
+    command: Annotated[str, "Command that repeats the run", "Command"]
+
+
+POINTS = TableSchema.of(PointRow, "points", given_by=SWEEP)
+RUNS = TableSchema.of(StudyRunRow, "runs", given_by=SWEEP)
+FAILED_RUNS = TableSchema.of(FailedRunRow, "failed_runs", given_by=SWEEP)
 
 
 class PointNoteRow(Row, frozen=True):
     """Assumptions and problems of each point that the baseline does not have."""
 
-    point: Annotated[int, _POINT.meaning, _POINT.title]
+    point: _Point
     note: Annotated[str, "The assumption or problem", "Note"]
     assumed: Annotated[bool, "Whether it only says which value gxsim assumes", "Assumed"]
 
@@ -64,8 +84,8 @@ POINT_NOTES = TableSchema.of(PointNoteRow, "point_notes", given_by=SWEEP)
 class SensitivityRow(Row, frozen=True):
     """Effect of each axis on each measure, largest first."""
 
-    measure: Annotated[str, _MEASURE.meaning, _MEASURE.title]
-    unit: Annotated[str, _UNIT.meaning]
+    measure: _Measure
+    unit: _Unit
     axis: Annotated[str, "Name of the axis", "Axis"]
     field: Annotated[str, "Fields that the axis sets"]
     effect: Annotated[
@@ -93,8 +113,8 @@ class PairedDifferenceRow(Row, frozen=True):
 
     kind: Annotated[str, "Kind of the object, as in the table ranges; Total, or Expectation"]
     object: Annotated[str, "Name of the object; the text of a total or an expectation", "Object"]
-    measure: Annotated[str, _MEASURE.meaning, _MEASURE.title]
-    unit: Annotated[str, _UNIT.meaning]
+    measure: _Measure
+    unit: _Unit
     old: Annotated[float | None, "Mean of the first scenario", "Old"]
     new: Annotated[float | None, "Mean of the second scenario", "New"]
     difference: Annotated[float | None, "Mean of new minus old, paired by seed", "Difference"]
@@ -103,17 +123,13 @@ class PairedDifferenceRow(Row, frozen=True):
     pairs: Annotated[int, "Seeds for which both have a value; without any, old and new are of all runs", "Pairs"]
     variance_ratio: Annotated[float | None, "Variance of the difference, relative to that of independent seeds"]
     verdict: Annotated[str, "worse, better, same (in every pair), undecided (0 is in the interval), unknown", "New is"]
-    remark: Annotated[str, _REMARK.meaning]
+    remark: _Remark
 
 
 DIFFERENCES = TableSchema.of(PairedDifferenceRow, "differences", given_by=("gxsim diff --runs",))
 RESERVED_COLUMNS = {column.name for schema in (POINTS, RUNS, FAILED_RUNS) for column in schema.columns}
 
 
-def with_axes(schema: TableSchema, names: list[str], with_units: list[str]) -> TableSchema:
+def with_axes[R: AxesRow](schema: TableSchema[R], names: list[str], with_units: list[str]) -> TableSchema[R]:
     """Return *schema* with a column for each axis in *names*, and a numeric one for each in *with_units*."""
-    expansions = {_AXIS: names, _AMOUNT: [name + NUMBER for name in with_units]}
-    columns = (
-        replace(column, name=name) for column in schema.columns for name in expansions.get(column, [column.name])
-    )
-    return replace(schema, columns=tuple(columns))
+    return schema.for_each(f"AXIS{NUMBER}", [name + NUMBER for name in with_units]).for_each("AXIS", names)

@@ -202,7 +202,7 @@ def reject_dropped_objects(case: Case, known: frozenset[str]) -> None:
 def start_remarks(start: InputSummary) -> Iterator[str]:
     """Yield one line for each problem or assumption at the *start* of a run."""
     for status, table in (("Pending", start.pending), ("rejected", start.refused)):
-        if workloads := sorted(set(table.columns["workload"])):
+        if workloads := sorted({row.workload for row in table.records()}):
             yield f"pods of {listed(workloads, 3)} are {status} at the start"
     yield from map(_format_note, start.notes)
 

@@ -11,7 +11,7 @@ from typing import Annotated
 
 from msgspec import structs
 
-from gxsim.analysis.base.fix_table import Fix, Label, tabulate_fixes
+from gxsim.analysis.base.fix_table import Fix, FixRow, Label, tabulate_fixes
 from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.inputs.case import Input, resolve_case
@@ -128,7 +128,7 @@ class CanIResult(CommandResult):
 
     grants: Table[GrantRow]
     nearest: Table[NearMissRow]
-    fixes: Table = field(default_factory=lambda: tabulate_fixes(()))
+    fixes: Table[FixRow] = field(default_factory=lambda: tabulate_fixes(()))
     allowed: bool | None = None
     missing: tuple[str, ...] = ()
     request: AccessRequest | None = None

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Annotated
 
-from gxsim.analysis.base.fix_table import Fix, Label, tabulate_fixes
+from gxsim.analysis.base.fix_table import Fix, FixRow, Label, tabulate_fixes
 from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.fit.placement.place import place_case
@@ -74,7 +74,7 @@ class GraphAnswer(CommandResult):
 
     dependencies: Table[DependencyRow]
     workloads: Table[DependencyCoverageRow]
-    fixes: Table = field(default_factory=lambda: tabulate_fixes(()))
+    fixes: Table[FixRow] = field(default_factory=lambda: tabulate_fixes(()))
     beginning: InputSummary
     graph: Graph = field(repr=False)
     edges: tuple[Dependency, ...] = field(repr=False)

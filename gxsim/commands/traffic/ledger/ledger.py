@@ -5,7 +5,7 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
 
-from gxsim.analysis.base.fix_table import tabulate_fixes
+from gxsim.analysis.base.fix_table import FixRow, tabulate_fixes
 from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.runs.runner import RunSpec, simulate_failures
 from gxsim.analysis.base.runs.seeds import simulate_with_ranges
@@ -36,10 +36,10 @@ from gxsim.loader.files.fields import as_list
 from gxsim.loader.files.in_memory import expand_home
 from gxsim.loader.files.size_limits import check_commands
 from gxsim.model.base.object_ref import ObjectRef
-from gxsim.model.base.table import Table
+from gxsim.model.base.table import AnyTable, Table
 from gxsim.model.spec.ledger import ANEW, ENVELOPE, GATEWAY, LOST, PERSISTENT
 from gxsim.simulation.dependencies.graph import CHANNEL
-from gxsim.simulation.results.ranges import RunMetrics
+from gxsim.simulation.results.ranges import RangeRow, RunMetrics
 from gxsim.simulation.results.scope import NamespaceScope, resolve_scope
 
 MEASURED_S = 60.0  # length of the baseline run that determines a channel's resources for a fit
@@ -56,11 +56,11 @@ class LedgerAnswer(CommandResult):
 
     result: Result
     saturation: Table[LoadTestRow]
-    ranges: Table | None = None
+    ranges: Table[RangeRow] | None = None
     runs: int = 1
     fit: CaliperFit | None = None
     rates: tuple[float, ...] = ()
-    fixes: Table = field(default_factory=lambda: tabulate_fixes(()))
+    fixes: Table[FixRow] = field(default_factory=lambda: tabulate_fixes(()))
 
     @property
     def beginning(self) -> InputSummary | None:
@@ -68,7 +68,7 @@ class LedgerAnswer(CommandResult):
         return self.result.beginning
 
     @property
-    def tables(self) -> Mapping[str, Table]:
+    def tables(self) -> Mapping[str, AnyTable]:
         of_run = self.result.tables
         return tables_by_name(
             *(table for name, table in of_run.items() if name.startswith("ledger")),

@@ -14,7 +14,7 @@ from gxsim.analysis.base.result import tables_by_name
 from gxsim.analysis.questions.scenario.traffic_problems import all_users
 from gxsim.commands.traffic.paths.simulate import LocalOverload, PathsAnswer, simulate_paths
 from gxsim.loader.case import Case
-from gxsim.model.base.table import Row, Table, TableSchema
+from gxsim.model.base.table import AnyTable, Row, Table, TableSchema
 from gxsim.simulation.dependencies.proxies import EXPOSED
 from gxsim.traffic.results.request_failures import LOAD_CAUSES
 from gxsim.traffic.results.saturation import SATURATION
@@ -63,7 +63,7 @@ LOCAL_SERVICES = TableSchema.of(LocalServiceRow, "local_services", given_by=("gx
 class LocalRoutingTrial(NamedTuple):
     """The *tables* ``local_routing`` and ``local_services`` if the policy is a gain, or else any *overload* by it."""
 
-    tables: Mapping[str, Table] = {}
+    tables: Mapping[str, AnyTable] = {}
     overload: LocalOverload | None = None
 
 

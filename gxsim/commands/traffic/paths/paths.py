@@ -29,7 +29,7 @@ from gxsim.commands.traffic.paths.simulate import PathsAnswer, simulate_paths
 from gxsim.loader.case import Case
 from gxsim.model.base.notes import UNKNOWN, Action, Gap, GapReason, Note
 from gxsim.model.base.object_ref import ObjectRef
-from gxsim.model.base.table import Table
+from gxsim.model.base.table import AnyTable
 from gxsim.model.spec.expectation import Expectation
 from gxsim.model.spec.rates import has_changing_rate
 from gxsim.model.spec.suite import is_objective, select_paths
@@ -168,7 +168,7 @@ def paths(
     routing = try_local_routing(result) if local_routing and advise is not False else LocalRoutingTrial()
     if not local_routing and advise is None:
         result = replace(result, has_untried_routing=bool(find_local_candidates(result)))
-    tables: Mapping[str, Table] = ChainMap(cluster_run.advice, result.tables, routing.tables)  # type: ignore[arg-type]  # never written to
+    tables: Mapping[str, AnyTable] = ChainMap(cluster_run.advice, result.tables, routing.tables)  # type: ignore[arg-type]  # never written to
     is_asked = parse_rates(rate).total is not None or bool(rate and not loaded.model.populations)
     if is_asked:  # the rate is part of the question
         assumed = replace(result.beginning.assumed, requests=None)

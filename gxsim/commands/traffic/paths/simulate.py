@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Annotated, NamedTuple
 import numpy as np
 
 from gxsim.analysis.base.assumed_load import Assumption
+from gxsim.analysis.base.fix_table import FixRow
 from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.runs.seeds import simulate_with_ranges
 from gxsim.analysis.base.state.service_status import ServiceStatus, find_planned_paths
@@ -33,7 +34,7 @@ from gxsim.commands.traffic.paths.bottleneck import find_rate_range, may_have_mo
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.state import pod_workload_key
 from gxsim.model.base.notes import Note, NoteCode
-from gxsim.model.base.table import Row, Table, TableSchema
+from gxsim.model.base.table import AnyTable, Row, Table, TableSchema
 from gxsim.model.spec.request_paths import DAY_S
 from gxsim.model.spec.suite import is_objective
 from gxsim.simulation.dependencies.graph import PATH
@@ -142,7 +143,7 @@ class PathsAnswer(CommandResult):
     """
 
     case: Case
-    tables: Mapping[str, Table] = field()
+    tables: Mapping[str, AnyTable] = field()
     traffic: Traffic
     health: Health = field(repr=False)
     failures: RequestFailures = field(repr=False)
@@ -160,7 +161,7 @@ class PathsAnswer(CommandResult):
     harmless: frozenset[str] = field(default=frozenset(), repr=False)
 
     @property
-    def fixes(self) -> Table:
+    def fixes(self) -> Table[FixRow]:
         """The advice."""
         return self.tables["fixes"]
 

@@ -11,7 +11,7 @@ from typing import Annotated
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.base.fix_table import tabulate_fixes
+from gxsim.analysis.base.fix_table import FixRow, tabulate_fixes
 from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.fit.placement.place import place_case
@@ -54,7 +54,7 @@ from gxsim.loader.files.fields import suggest_name
 from gxsim.loader.load_options import LoadOptions
 from gxsim.loader.source_locations import SourceLocations
 from gxsim.model.base.notes import ASSUMED, UNKNOWN, Action, NoGap, Note, missing_kind_note
-from gxsim.model.base.table import Row, Table, TableSchema
+from gxsim.model.base.table import AnyTable, Row, Table, TableSchema
 from gxsim.model.k8s.network_policy import EGRESS, INGRESS
 from gxsim.simulation.dependencies.graph import service_vertex
 
@@ -143,7 +143,7 @@ class ReachResult(CommandResult):
     expected: Table[ExpectedConnectionRow] | None = None
     pairs: ReachMatrix | None = field(default=None, repr=False)
     isolation: Table[IsolationRow] | None = None
-    fixes: Table = field(default_factory=lambda: tabulate_fixes(()))
+    fixes: Table[FixRow] = field(default_factory=lambda: tabulate_fixes(()))
 
     @property
     def allowed(self) -> bool | None:
@@ -193,7 +193,7 @@ class ReachResult(CommandResult):
         return CONNECTIONS.build(_rows(self.pairs, self.asked) if self.pairs else ())
 
     @property
-    def tables(self) -> Mapping[str, Table]:
+    def tables(self) -> Mapping[str, AnyTable]:
         """The tables by name. ``connections`` is omitted if it would be too large."""
         if self.expected is not None:
             return tables_by_name(self.expected, self.fixes)

@@ -8,7 +8,7 @@ from dataclasses import replace
 from typing import Annotated
 
 from gxsim.kube.state.timeline import Timeline
-from gxsim.model.base.table import Row, Table, TableSchema
+from gxsim.model.base.table import AnyTable, Row, Table, TableSchema
 from gxsim.simulation.dependencies.endpoints import NONE, ServiceSeries, classify_endpoints
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.reasons.causes import format_cause
@@ -69,7 +69,7 @@ def incident_tables(
     groups: Sequence[QuorumSeries],
     unrecovered: Table[UnrecoveredRow],
     health: Health | None = None,
-) -> list[Table]:
+) -> list[AnyTable]:
     """Build the tables ``incident`` and ``incident_objects``. With *health*, include dependency failures."""
     context = IncidentContext(timeline)
     entries = [
@@ -155,7 +155,7 @@ def _final_entries(
     return entries
 
 
-def _tables(entries: Iterable[IncidentEntry]) -> list[Table]:
+def _tables(entries: Iterable[IncidentEntry]) -> list[AnyTable]:
     """Build the tables ``incident``, with one row per entry, and ``incident_objects``, with what each affects."""
     rows, objects = [], []
     for number, entry in enumerate(entries):

@@ -3,6 +3,7 @@
 import copy
 import dataclasses
 import pickle
+from typing import Annotated
 from unittest.mock import Mock, patch
 
 import pytest
@@ -11,13 +12,19 @@ import gxsim
 from gxsim.analysis.fit.checker import FitChecker
 from gxsim.analysis.questions.scenario import quorum_tables
 from gxsim.commands.studies.fleet.fleet import _headroom_cells
-from gxsim.model.base.table import Column, Joined, Table, TableSchema
+from gxsim.model.base.table import Joined, Row, Table, TableSchema
 from gxsim.notebook.reply import Reply
 from gxsim.simulation.results.scope import NamespaceScope
 from tests.support import builders, small_runs
 
-SCHEMA = TableSchema("pods", "A pod", (Column("pod", str, "Its name"), Column("nodes", str, "Its nodes")))
-TABLE = SCHEMA.table({"pod": pod, "nodes": Joined(("a", "b"))} for pod in ("shop/web", "batch/job"))
+
+class PodRow(Row, frozen=True):
+    pod: Annotated[str, "Its name"]
+    nodes: Annotated[Joined, "Its nodes"]
+
+
+SCHEMA = TableSchema.of(PodRow, "pods")
+TABLE = SCHEMA.build(PodRow(pod, Joined(("a", "b"))) for pod in ("shop/web", "batch/job"))
 
 
 def repickle(value):
@@ -26,7 +33,7 @@ def repickle(value):
 
 @pytest.mark.parametrize(
     "read",
-    [len, repickle, copy.deepcopy, dataclasses.replace, TABLE.__eq__, lambda table: list(Table.typed_rows(table))],
+    [len, repickle, copy.deepcopy, dataclasses.replace, TABLE.__eq__, Table.records],
 )
 def test_a_deferred_table_is_built_once_and_reads_like_any_other(read):
     build = Mock(return_value=TABLE)
@@ -34,7 +41,7 @@ def test_a_deferred_table_is_built_once_and_reads_like_any_other(read):
     assert (table.name, repr(table), hasattr(table, "other")) == ("pods", repr(TABLE), False)
     build.assert_not_called()
     assert read(table) == read(TABLE)
-    assert list(table.typed_rows()) == list(TABLE.typed_rows())
+    assert table.records() == TABLE.records()
     build.assert_called_once()
 
 

@@ -81,7 +81,7 @@ def test_the_free_capacity_of_a_drained_node_does_not_count(cluster):
     assert (zone.old_nodes_cordoned, zone.new_nodes_cordoned) == (0, 1)
     assert (zone.new_allocatable_cpu_milli, zone.new_cordoned_cpu_milli) == (6000, 4000)
     change = TotalsChange.of(drain.capacity("zone").answer)
-    assert {row["group"]: change.find_allocatable(row, "new", "cpu_milli") for row in change.list_groups()} == {
+    assert {row.group: change.list_allocatable(row, "cpu_milli")[1] for row in change.list_groups()} == {
         "a": 8000,
         "b": 2000,
     }

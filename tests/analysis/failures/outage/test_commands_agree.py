@@ -202,8 +202,8 @@ def assert_lose_lists_the_impacts_of(survival) -> None:
     for damage in survival.damages:
         loss = gxsim.lose(survival.start, f"node/{damage.label}", advise=False)
         caused = (impact for impact in loss.impacts if not (impact.is_preexisting or is_race(impact)))
-        expected = [pytest.approx(row, abs=1) for row in impacts_table(caused).typed_rows()]
-        assert list(impacts_table(damage.impacts).typed_rows()) == expected
+        expected = [pytest.approx(row, abs=1) for row in impacts_table(caused).rows()]
+        assert list(impacts_table(damage.impacts).rows()) == expected
 
 
 def test_lose_and_survive_list_the_same_impacts(example):

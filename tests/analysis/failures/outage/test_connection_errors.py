@@ -344,9 +344,9 @@ def test_errors_do_not_take_down_a_caller():
 def test_a_fix_promises_no_downtime_only_if_no_errors_remain(command, has_probe, errors):
     unprobed = [*b.running(b.deployment("shop/web", 1), ["a"]), b.live(b.service("shop/web"))]
     result = command(as_input([*NODES, *(tier("web", "a") if has_probe else unprobed)]), "a")
-    (advice,) = result.tables["advice"].typed_rows()
-    assert advice["none_with_change_s"] == 0
-    assert f"→ {errors})" in advice["change"]
+    (advice,) = result.tables["advice"].records()
+    assert advice.none_with_change_s == 0
+    assert f"→ {errors})" in advice.change
 
 
 @pytest.mark.slow

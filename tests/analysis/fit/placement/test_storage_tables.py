@@ -28,7 +28,7 @@ def cells(table, *columns):
     def convert(name, value):
         return value / GI if name.endswith("_bytes") and value is not None else value
 
-    return [tuple(convert(name, row[name]) for name in columns) for row in table.typed_rows()]
+    return [tuple(convert(name, getattr(row, name)) for name in columns) for row in table.records()]
 
 
 def volume(key, size_gi, storage_class, driver, modes=("ReadWriteOnce",)):

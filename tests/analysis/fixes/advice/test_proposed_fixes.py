@@ -39,9 +39,9 @@ def test_a_proposed_fix_is_marked_has_no_patch_and_ends_the_outage(simulate, kin
     path = write_list(tmp_path / "cluster.json", snapshot(*NODES, *WEB))
     monkeypatch.setattr(Question, "apply_changes", lambda *_: pytest.fail("a fix was rolled out"))
     result = simulate(path)
-    [row] = result.advice["advice"].typed_rows()
-    assert row["options"].startswith(f"--with replica=shop/web --with {kinds}=shop/web")
-    assert (row["is_tried"], row["none_with_change_s"]) == (False, None)
+    [row] = result.advice["advice"].records()
+    assert row.options.startswith(f"--with replica=shop/web --with {kinds}=shop/web")
+    assert (row.is_tried, row.none_with_change_s) == (False, None)
     assert plan_fixes(gxsim.load(path), list_fixes(result.fixes), None).patches.patches == ()
     [risk] = render(result).risks
     assert NOT_SIMULATED in fix_of(risk)
@@ -56,9 +56,9 @@ def test_a_proposed_fix_is_marked_has_no_patch_and_ends_the_outage(simulate, kin
 @pytest.mark.usefixtures("without_budget")
 def test_a_second_replica_comes_with_a_pdb_if_several_nodes_are_drained(tmp_path, drained, pdbs, adds_pdb):
     path = write_list(tmp_path / "cluster.json", snapshot(*NODES, *WEB, *pdbs))
-    [row] = gxsim.drain(path, list(drained)).advice["advice"].typed_rows()
-    assert row["options"].startswith("--with replica=shop/web")
-    assert ("--with budget=shop/web" in row["options"]) is adds_pdb
+    [row] = gxsim.drain(path, list(drained)).advice["advice"].records()
+    assert row.options.startswith("--with replica=shop/web")
+    assert ("--with budget=shop/web" in row.options) is adds_pdb
 
 
 @pytest.mark.parametrize(
@@ -74,8 +74,8 @@ def test_a_pdb_is_proposed_if_reclaimed_nodes_are_drained(tmp_path, labels, pdbs
     spot = [cloud_node(name, {"eks.amazonaws.com/capacityType": "SPOT", **labels}) for name in "ab"]
     objects = [*snapshot(*spot, node("c", cpu="8", ready=True), *pdbs), *app("web", "ab", cpu="100m")]
     result = gxsim.lose(write_list(tmp_path / "cluster.json", objects), selector="eks.amazonaws.com/capacityType=SPOT")
-    [row] = result.advice["advice"].typed_rows()
-    assert (row["options"] == "--with budget=shop/web") is adds_pdb
+    [row] = result.advice["advice"].records()
+    assert (row.options == "--with budget=shop/web") is adds_pdb
 
 
 @pytest.mark.usefixtures("without_budget")
@@ -84,9 +84,9 @@ def test_an_unsafe_fix_is_not_proposed(tmp_path):
     singleton["spec"]["strategy"] = {"type": "Recreate"}
     objects = snapshot(*NODES, *running(singleton, "a"), service("shop/web"))
     result = gxsim.lose(write_list(tmp_path / "cluster.json", objects), "node/a")
-    [row] = result.advice["advice"].typed_rows()
-    assert row["options"] == ""
-    assert "if two pods may overlap" in row["change"]
+    [row] = result.advice["advice"].records()
+    assert row.options == ""
+    assert "if two pods may overlap" in row.change
 
 
 @pytest.mark.slow
@@ -106,8 +106,8 @@ def test_advise_simulates_whatever_the_budget(tmp_path, monkeypatch):
 @pytest.mark.usefixtures("without_budget")
 def test_proposed_fixes_end_their_outages_where_capacity_is_ample(simulate, tmp_path):
     write_cluster(tmp_path, 6, cpu_share=0.3)
-    rows = [row for row in simulate(tmp_path / "snapshot.json").advice["advice"].typed_rows() if row["options"]]
+    rows = [row for row in simulate(tmp_path / "snapshot.json").advice["advice"].records() if row.options]
     assert len(rows) > 5
-    changes = [value for row in rows for value in row["options"].split()[1::2]]
+    changes = [value for row in rows for value in row.options.split()[1::2]]
     after = simulate(tmp_path / "snapshot.json", changes=changes).advice["advice"]
     assert not set(after.columns["workload"]) & {row["workload"] for row in rows}

@@ -287,8 +287,8 @@ def test_explain_offers_no_node_for_a_daemon_set_pod():
 @pytest.mark.slow
 def test_drain_offers_no_node_for_a_pod_that_names_its_node():
     path = write("cluster", *web(None, on="a", pod_spec=ON_A))
-    [obstacle] = gxsim.drain(path, "a", advise=False).obstacles.typed_rows()
-    assert [candidate.remedy for candidate in obstacle["remedy"].candidates] == [Remedy.UNPIN, Remedy.ONLY_NODE]
+    [obstacle] = gxsim.drain(path, "a", advise=False).obstacles.records()
+    assert [candidate.remedy for candidate in obstacle.remedy.candidates] == [Remedy.UNPIN, Remedy.ONLY_NODE]
 
 
 @pytest.mark.slow

@@ -227,7 +227,7 @@ def test_a_new_replica_must_not_preempt_another_service(load):
 @pytest.mark.slow
 def test_drain_does_not_advise_capacity_against_anti_affinity(load):
     plan = gxsim.drain(load(app(affinity=k8s.anti_affinity("app")), on="ab"), "a")
-    assert [row["remedy"].remedy for row in plan.obstacles.typed_rows()] == [Remedy.SEPARATE_NODE]
+    assert [row.remedy.remedy for row in plan.obstacles.records()] == [Remedy.SEPARATE_NODE]
 
 
 @pytest.mark.slow

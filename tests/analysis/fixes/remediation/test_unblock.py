@@ -68,7 +68,7 @@ def test_a_drain_names_a_setting_only_for_the_workload_that_needs_it():
     web = app("web", "aabbcc", cpu="100m", pod_spec=spread("web", "kubernetes.io/hostname"))
     batch = app("batch", "a", cpu="6")
     plan = gxsim.drain(k8s.snapshot(*NODES, *web, *batch), "a", advise=False)
-    remedies = {row["pod"].split("-")[0]: row["remedy"] for row in plan.obstacles.typed_rows()}
+    remedies = {row.pod.split("-")[0]: row.remedy for row in plan.obstacles.records()}
     assert [step.remedy for step in remedies["shop/web"].steps] == [Remedy.HONOR_TAINTS, Remedy.ADD_NODE]
     assert [step.remedy for step in remedies["shop/batch"].steps] == [Remedy.ADD_NODE]
     assert [patch.name for patch in remedies["shop/web"].patches] == ["web"]
@@ -264,7 +264,7 @@ def test_the_nodes_for_a_drain_let_all_its_pods_move(seed):
 
     def list_remedies(*added):
         plan = gxsim.drain(k8s.snapshot(*objects, *added), ["w0", "w1"], with_range=False, advise=False)
-        return {obstacle["remedy"] for obstacle in plan.obstacles.typed_rows()}
+        return {obstacle.remedy for obstacle in plan.obstacles.records()}
 
     [proposal] = list_remedies()
     models = [step.like for step in proposal.steps for _ in range(step.times)]

@@ -36,5 +36,5 @@ def test_a_blocked_eviction_records_the_setting_of_its_pdb(tmp_path):
     plan = drain_node_of(
         written(tmp_path, *workers(2), *workload("web", 2), builders.pdb("web", minAvailable=2)), "web"
     )
-    rule = next(row["why"] for row in plan.obstacles.typed_rows() if row["blocks"]).details["rule"]
+    rule = next(row.why for row in plan.obstacles.records() if row.blocks).details["rule"]
     assert (rule.code, rule.details["setting"]) == (ReasonCode.PDB_NEEDS_ALL_PODS, "minAvailable 2")

@@ -137,9 +137,9 @@ def test_an_uncordoned_node_takes_only_pods_that_it_does_not_refuse(
     plan = drained(tmp_path, deployment("web", [0], spec=f", nodeSelector: {{{selector}}}"), "node-0")
     assert (plan.pods.columns["until"], plan.services.columns["until"]) == ([until], [until])
     assert impacts(plan) == [impact]
-    [obstacle] = plan.obstacles.typed_rows()
-    assert obstacle["why"].code is ReasonCode.SELECTOR_MATCHES_NO_NODE
-    assert ("uncordoning node-0" in str(obstacle["remedy"])) == (until == "longer")
+    [obstacle] = plan.obstacles.records()
+    assert obstacle.why.code is ReasonCode.SELECTOR_MATCHES_NO_NODE
+    assert ("uncordoning node-0" in str(obstacle.remedy)) == (until == "longer")
 
 
 def test_a_service_of_bare_pods_is_away_for_good(tmp_path: Path) -> None:

@@ -51,10 +51,10 @@ def upgrade_full_cluster(tmp_path, **pod_spec):
 @pytest.mark.slow
 def test_an_upgrade_leads_with_a_spare_node_for_its_longest_outage(tmp_path):
     plan = upgrade_full_cluster(tmp_path)
-    first, second = plan.advice["advice"].typed_rows()
-    assert (first["object"], second["object"]) == ("shop/search", "shop/web")
-    assert first["options"] == "--with node=a"
-    assert first["none_with_change_s"] < 60 < 900 < first["none_s"]
+    first, second = plan.advice["advice"].records()
+    assert (first.object, second.object) == ("shop/search", "shop/web")
+    assert first.options == "--with node=a"
+    assert first.none_with_change_s < 60 < 900 < first.none_s
     answer = upgrade_answer(plan)
     assert options_of(answer.risks[0]) == ["node=a"]
     assert "No fix" not in plan.fixes.columns["label"]

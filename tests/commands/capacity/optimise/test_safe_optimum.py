@@ -44,7 +44,7 @@ def test_emptying_nodes_keeps_critical_pods_apart(build, on, code, tmp_path):
 
     [goal] = result.goals.where(lambda row: row["goal"] == "nodes").rows()
     assert (goal["now"], goal["reached"], goal["bound"]) == (len(on) + 1, len(on), 1)
-    assert {row["why"].code for row in result.staying.typed_rows()} == {code}
+    assert {row.why.code for row in result.staying.records()} == {code}
     moved = {row["from_node"]: row["to_node"] for row in result.planned_moves.rows()}
     after = [moved.get(node, node) for node in on]
     assert single_point_errors(write_cluster(tmp_path / "after.yaml", build(after))) == []

@@ -22,6 +22,7 @@ from gxsim.analysis.capacity.requests.right_sizing import (
 from gxsim.analysis.capacity.sizing.after_rollouts import ROLLOUT_SHORTAGES, LastingPlan, RolloutRisk
 from gxsim.analysis.capacity.sizing.limit import RESERVE, RESOURCE, RULE, SizeLimit
 from gxsim.analysis.capacity.sizing.load_changes import LoadChanges
+from gxsim.analysis.capacity.sizing.mix_table import ShapePlanRow
 from gxsim.analysis.capacity.sizing.orders import CheckedPlan, OrderCheck, OrderShortageRow
 from gxsim.analysis.capacity.sizing.result import PREEMPTING, SizeArguments
 from gxsim.analysis.capacity.sizing.surplus_tables import IDLE_PARTS, NODE_COUNT, CountReason, IdlePartRow, NodeCountRow
@@ -38,7 +39,7 @@ from gxsim.analysis.fit.sampling import FailureTolerance
 from gxsim.analysis.fixes.edits.demand_growth import AddedDemand
 from gxsim.commands.capacity.size.concerns import SizeConcern
 from gxsim.commands.capacity.size.report.screen import size_answer
-from gxsim.commands.capacity.size.shape_plans import SHAPE_PLANS, ShapePlanRow
+from gxsim.commands.capacity.size.shape_plans import SHAPE_PLANS
 from gxsim.kube.state.usage import Overuse, UsageCoverage
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.fit_error import Constraint, Violation

@@ -42,9 +42,9 @@ def test_drain_and_whatif_find_the_same_outages(tmp_path, seed):
     ):
         assert removal.more_waiting() > 0  # whatif reports a workload without a Service by its Pending pods
         expected = Verdict.OUTAGE if down else Verdict.DEGRADED
-    for row in difference.drain_obstacles.typed_rows():
-        if row["why"] == Reason(ReasonCode.VOLUME_LOST_WITH_NODE):  # a drained node keeps its local PVs
-            assert (row["pod"], "volume") in {(held["pod"], held["cause"]) for held in plan.obstacles.rows()}
+    for row in difference.drain_obstacles.records():
+        if row.why == Reason(ReasonCode.VOLUME_LOST_WITH_NODE):  # a drained node keeps its local PVs
+            assert (row.pod, "volume") in {(held["pod"], held["cause"]) for held in plan.obstacles.rows()}
             expected = Verdict.DATA_LOSS
     # Only whatif looks for new risks in the smaller cluster.
     assert max(removal.verdict, Verdict.AT_RISK) == max(expected, Verdict.AT_RISK)

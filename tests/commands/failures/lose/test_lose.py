@@ -151,8 +151,8 @@ def test_fargate_starts_a_node_for_each_of_its_pods_and_for_no_other(shop: Path)
         assert answer.on_new_nodes == {"shop/cart"}
         assert "FARGATE_STARTS_NODE" in outage_reasons(answer, "shop/cart")
     plan = drain(answer.case, ["node-1"])
-    [obstacle, *_] = plan.obstacles.typed_rows()
-    assert ReasonCode.FARGATE_STARTS_NODE in [reason.code for reason in flatten(obstacle["why"])]
+    [obstacle, *_] = plan.obstacles.records()
+    assert ReasonCode.FARGATE_STARTS_NODE in [reason.code for reason in flatten(obstacle.why)]
     assert plan.services.columns["earlier"] == [Like("...Fargate...")]
 
 

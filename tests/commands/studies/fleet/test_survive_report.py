@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from msgspec import structs
 from typer.testing import CliRunner, Result
 
 import gxsim
@@ -223,7 +224,7 @@ def test_of_a_large_cluster_the_drains_that_can_be_held_up_are_played(tmp_path: 
     causes = {name: [blocker.cause for blocker in blockers] for name, blockers in drains.blockers.items()}
     assert (causes, drains.not_simulated) == ({"n1": ["budget"], "n2": ["budget"], "n3": ["still stopping"]}, 0)
     for name, blockers in drains.blockers.items():
-        alone = list(gxsim.drain(case, name, with_range=False).obstacles.typed_rows())
+        alone = list(map(structs.asdict, gxsim.drain(case, name, with_range=False).obstacles.records()))
         rows = [{column: getattr(blocker, column) for column in alone[0]} for blocker in blockers]
         assert [row for row in alone if row["blocks"]] == rows
     assert find_blocked_drains(SimulationStart(case), 2).not_simulated == 1

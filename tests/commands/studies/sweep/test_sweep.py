@@ -37,7 +37,7 @@ def played(tmp_path, monkeypatch):
 
 
 def means(answer, measure=0):
-    return [row["mean"] for row in answer.of_measure(measure)]
+    return [row.mean for row in answer.of_measure(measure)]
 
 
 def cli(command):
@@ -125,8 +125,8 @@ def test_the_best_point_and_the_strongest_axis_come_first():
 def test_runs_double_only_where_the_precision_is_missed():
     answer = gxsim.sweep(study(REPLICAS, precision="1ms", maxRuns=12))
     _, one, two = answer.of_measure()
-    assert (one["runs"], one["precise"], two["runs"], two["precise"]) == (12, False, 10, True)
-    assert answer.influences()[0].effect == pytest.approx(one["mean"] - two["mean"])
+    assert (one.runs, one.precise, two.runs, two.precise) == (12, False, 10, True)
+    assert answer.influences()[0].effect == pytest.approx(one.mean - two.mean)
 
 
 @pytest.mark.slow_variations
@@ -141,7 +141,7 @@ def test_about_95_of_100_differences_of_points_with_unequal_runs_hold_the_truth(
 @pytest.mark.parametrize(("measure", "rank"), [(CART, None), ("downtime(*)", 2)])
 def test_a_point_whose_pods_never_start_is_not_the_best(measure, rank):
     answer = gxsim.sweep(study({"field": f"{REQUESTS}.cpu", "values": [64, "500m"]}, measures=[measure]))
-    assert [row["rank"] for row in answer.of_measure()[1:]] == [rank, 1]
+    assert [row.rank for row in answer.of_measure()[1:]] == [rank, 1]
     pending = {"point": 1, "note": "pods of shop/cart are Pending at the start", "assumed": False}
     assert pending in answer.point_notes.rows()
 
@@ -149,15 +149,15 @@ def test_a_point_whose_pods_never_start_is_not_the_best(measure, rank):
 @pytest.mark.slow
 def test_an_outage_that_the_horizon_cuts_short_is_marked():
     answer = gxsim.sweep(study({"field": "scenario:horizon", "values": ["3m", "15m"]}))
-    assert ["still down" in row["remark"] for row in answer.of_measure()] == [False, True, False]
+    assert ["still down" in row.remark for row in answer.of_measure()] == [False, True, False]
 
 
 @pytest.mark.slow
 def test_runs_that_lack_a_random_fault_do_not_reach_a_precision():
     scenario(faults=[LOSS | {"mtbf": "1000d", "mttr": "1h"}])
     _, point = gxsim.sweep(study({**REPLICAS, "values": [1]}, precision="10%", maxRuns=11)).of_measure()
-    assert (point["mean"], point["precise"]) == (0, False)
-    assert "0 of 11" in point["remark"]
+    assert (point.mean, point.precise) == (0, False)
+    assert "0 of 11" in point.remark
 
 
 @pytest.mark.slow
@@ -211,7 +211,7 @@ def test_two_names_of_one_field_are_one_axis_too_many(fields):
 def test_equal_values_reach_no_precision_while_chance_places_the_pods():
     scenario(ties="random", horizon="2m")
     answer = gxsim.sweep(study({**REPLICAS, "values": [3]}, precision="1h", maxRuns=11))
-    assert [row["runs"] for row in answer.of_measure()] == [10, 11]
+    assert [row.runs for row in answer.of_measure()] == [10, 11]
 
 
 @pytest.mark.slow
@@ -512,8 +512,8 @@ def test_a_point_is_not_the_best_for_having_nothing_to_restore():
     answer = gxsim.sweep(study(axis, input="shop.yaml", set=backups, measures=["yearly_downtime(product)"]))
     assert [point["point"] for point in answer.ranking] == [2]
     unranked = answer.of_measure()[1]
-    assert "shop/postgres" in unranked["remark"]
-    assert any(unranked["remark"] in caveat for caveat in render(answer).foot.not_checked)
+    assert "shop/postgres" in unranked.remark
+    assert any(unranked.remark in caveat for caveat in render(answer).foot.not_checked)
 
 
 @pytest.mark.slow

@@ -25,7 +25,7 @@ from gxsim.commands.capacity.forecast.plan.hourly_bill import HourlyBill
 from gxsim.commands.capacity.forecast.rates import GrowthRate, is_due_soon, is_soon
 from gxsim.commands.capacity.forecast.timeline import DatedChange, DemandPeak, DemandTimeline, EventKind
 from gxsim.model.base.notes import Note
-from gxsim.model.base.table import Row, Table, TableSchema
+from gxsim.model.base.table import AnyTable, Row, TableSchema
 from gxsim.model.k8s.fit_error import Violation
 from gxsim.model.k8s.node import zone_of
 from gxsim.model.k8s.node_pool import NODE_COUNT
@@ -570,7 +570,7 @@ class CapacityPlan:
         )
 
     @property
-    def tables(self) -> Mapping[str, Table]:
+    def tables(self) -> Mapping[str, AnyTable]:
         """The tables ``plan_steps`` and ``pool_months``, by name."""
         steps, pools = map(self._build_row, self.steps), map(self._build_pool_row, self.pool_months)
         return tables_by_name(PLAN.build(steps), POOL_MONTHS.build(pools))

@@ -7,12 +7,12 @@ from itertools import islice
 from typing import NamedTuple
 
 from gxsim.analysis.capacity.sizing.limit import LOSS, RESERVE, RESOURCE, SizeLimit, surviving_nodes
+from gxsim.analysis.capacity.sizing.mix_table import ResilienceRow, ShapePlanRow
 from gxsim.analysis.capacity.sizing.result import REMOVED, Sizing
 from gxsim.analysis.capacity.sizing.surplus_tables import IDLE_PARTS, IdlePart, IdlePartRow
 from gxsim.analysis.fit.placement.blocker_labels import constraint_label, resource_label
 from gxsim.analysis.fit.placement.scale_down import ScaleDownRow
-from gxsim.commands.capacity.size.resilience_table import RESILIENCE, ResilienceRow
-from gxsim.commands.capacity.size.shape_plans import ShapePlanRow
+from gxsim.commands.capacity.size.resilience_table import RESILIENCE
 from gxsim.loader.nodes.prices import format_money
 from gxsim.model.base.table import Table
 from gxsim.report.capacity.names import join_names, join_nodes

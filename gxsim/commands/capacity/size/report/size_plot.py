@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 from functools import partial
 
+from gxsim.analysis.capacity.sizing.mix_table import ResilienceRow
 from gxsim.analysis.capacity.sizing.result import Sizing
 from gxsim.analysis.capacity.sizing.surplus_tables import IdlePart
 from gxsim.commands.capacity.size.report.foot import NO_NODES
@@ -15,7 +16,6 @@ from gxsim.commands.capacity.size.report.grids import (
     group_by_part,
     name_part,
 )
-from gxsim.commands.capacity.size.resilience_table import ResilienceRow
 from gxsim.loader.nodes.prices import format_money
 from gxsim.report.capacity.node_blocks import draw_nodes
 from gxsim.report.capacity.node_contents import ADDED, collect_contents

@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator
 from typing import Any
 
-from gxsim.analysis.base.fix_table import Fix
+from gxsim.analysis.base.fix_table import Fix, FixRow
 from gxsim.analysis.failures.targets.exceptions import EXPIRED, UNUSED, ExceptionRow
 from gxsim.analysis.failures.targets.suite import Suite
 from gxsim.commands.changes.review.findings import (
@@ -57,7 +57,7 @@ def count_severities(findings: Iterable[Finding]) -> str:
     return listed(parts) if parts else ""
 
 
-def findings_grid(findings: Iterable[Finding], fixes: Table) -> Grid:
+def findings_grid(findings: Iterable[Finding], fixes: Table[FixRow]) -> Grid:
     """Tabulate every finding with its full message, its location and its row of *fixes*."""
     by_finding, rows = index_fixes(fixes), []
     for finding in findings:

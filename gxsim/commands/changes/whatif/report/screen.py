@@ -370,7 +370,7 @@ def _describe_capacity(result: WhatIf, rules: Sequence[str]) -> Foot:
     if old > new or (old < new and "capacity" not in rules):
         pending = f"Afterwards, the worst node failure leaves {counted(new, 'pod')} Pending (before the change: {old})."
         foot = Foot(findings=[pending]) if new else Foot(checked=[pending])
-    metrics = {metric["figure"]: metric for metric in result.figures.rows()}
+    metrics = {metric.figure: metric.values for metric in result.figures.records()}
     now, n_minus_1 = (metrics[FIGURE_KEYS[name]] for name in ("headroom", "headroom_n1"))
     before, after = ([now[step], n_minus_1[step]] for step in (result.names[0], result.names[-1]))
     if before != after and None not in (*before, *after) and "headroom" not in rules:
@@ -484,8 +484,8 @@ def metrics_grid(result: WhatIf) -> Grid:
     steps = list(range(len(names))) if len(names) <= MAX_STEPS + 1 else [0, len(names) - 1]
     metrics = {FIGURE_KEYS[name]: (label, better) for name, (better, label) in METRICS.items()}
     rows = []
-    for metric in result.figures.rows():
-        title, values = metric["figure"], [metric[name] for name in names]
+    for metric in result.figures.records():
+        title, values = metric.figure, [metric.values[name] for name in names]
         if len(set(values)) > 1 or title not in metrics:
             label, better = metrics.get(title, (title, HIGHER))
             rows.append(row(label, *(_value_cell(values[step], values[0], better) for step in steps)))

@@ -15,12 +15,12 @@ from gxsim.analysis.questions.scenario.quorum_tables import (
     RoundTripRow,
     WorstMomentRow,
 )
-from gxsim.model.base.table import Table
+from gxsim.model.base.table import AnyTable
 from gxsim.report.text.formatting import duration, latency, percent
 from gxsim.report.text.grid import Cell, Grid, Heading
 from gxsim.report.text.table_drawing import draw_table
 
-Tables = Mapping[str, Table]
+Tables = Mapping[str, AnyTable]
 MEMBER_TOLERANCE = Heading("Member failures tolerated", numeric=True)
 NODE_TOLERANCE = Heading("Node failures tolerated", numeric=True)
 REPEATED_ELECTIONS = Heading("Re-elections", numeric=True, meaning="share of failovers that take more than one term")

@@ -23,7 +23,7 @@ from gxsim.commands.studies.audit.measures.selection import check_word
 from gxsim.commands.studies.audit.quantities import DURATION, NAMES, TRUTH
 from gxsim.commands.studies.audit.subject import AuditSubject
 from gxsim.loader.files.fields import suggest_name
-from gxsim.model.base.table import Table
+from gxsim.model.base.table import AnyTable
 from gxsim.model.prometheus.alert_verdicts import FIRES, UNKNOWN, WITHOUT_NEED
 from gxsim.model.spec.fault import Fault, FaultSelector
 from gxsim.monitoring.diagnosis.alert_tables import ALERTS, RULES, AlertRow, AlertRuleRow, alert_tables
@@ -70,7 +70,7 @@ def _build_faults(runs: AlertRuns, failure: str) -> tuple[Fault, ...]:
     return standard_faults(state, known[failure])
 
 
-def _build_alert_tables(subject: AuditSubject, failure: str) -> Mapping[str, Table]:
+def _build_alert_tables(subject: AuditSubject, failure: str) -> Mapping[str, AnyTable]:
     """Return the rows of the ``gxsim alerts`` tables for one *failure*, or for the baseline if it is empty."""
     runs = subject.cached(_alert_runs)
     outcomes = runs.outcomes(runs.run(_build_faults(runs, failure))) if failure else []

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from gxsim.analysis.base.fix_table import tabulate_fixes
 from gxsim.commands.changes.review.file_line import FileLine
-from gxsim.commands.changes.review.findings import ERROR, EXPECTATION, findings_table
+from gxsim.commands.changes.review.findings import ERROR, EXPECTATION, FindingRow, findings_table
 from gxsim.commands.changes.review.findings import Finding as ChangeFinding
 from gxsim.commands.changes.review.fixes import list_untried_fixes
 from gxsim.commands.studies.bench.bench import MetricComparison, direction_and_title, has_failure
@@ -58,7 +58,7 @@ def _describe_downtime(downtime_s: float | None) -> str:
     return " until repair" if downtime_s == math.inf else f" for {approximate_duration(downtime_s)}"
 
 
-def failures_table(findings: Sequence[MetricComparison], suite: Path) -> Table:
+def failures_table(findings: Sequence[MetricComparison], suite: Path) -> Table[FindingRow]:
     """Return the failures as a ``findings`` table, each at the line of its case in *suite*."""
     policy, document = read_suite_file(suite)
     lines = {case.name: document.file_and_line(("spec", "cases", index))[1] for index, case in enumerate(policy.cases)}

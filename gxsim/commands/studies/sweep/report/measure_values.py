@@ -1,15 +1,12 @@
 """Format the measured values of ``sweep`` and ``diff --runs``."""
 
 import math
-from collections.abc import Mapping
-from typing import Any
 
 from gxsim.commands.failures.availability.formatting import format_downtime
 from gxsim.commands.studies.sweep.metrics import DURATION, HOLDS, PERCENT, YEARLY
-from gxsim.commands.studies.sweep.tables import SensitivityRow
+from gxsim.commands.studies.sweep.tables import PointRow, SensitivityRow
 from gxsim.util.units import exact_duration
 
-Row = Mapping[str, Any]
 OPTIMISTIC_MARK = "?"
 
 
@@ -34,35 +31,26 @@ def format_difference(value: float | None, unit: str) -> str:
     return sign + format_amount(value, unit)
 
 
-def format_column(row: Row, column: str) -> str:
-    """Format a value of the table ``points`` or ``sensitivity``. Failure rates support only two digits."""
-    return _format_measured(row[column], row["measure"], row["unit"])
-
-
-def format_effect(influence: SensitivityRow, effect: float | None) -> str:
-    """Format an *effect*, or its error, in the unit of the measure of *influence*."""
-    return _format_measured(effect, influence.measure, influence.unit)
-
-
-def _format_measured(value: float | None, measure: str, unit: str) -> str:
-    if unit == DURATION and measure.startswith(YEARLY) and value is not None and math.isfinite(value):
+def format_measured(row: PointRow | SensitivityRow, value: float | None) -> str:
+    """Format a *value* in the unit of the measure of *row*. Failure rates support only two digits."""
+    if row.unit == DURATION and row.measure.startswith(YEARLY) and value is not None and math.isfinite(value):
         return format_downtime(value / 60)
-    return format_amount(value, unit)
+    return format_amount(value, row.unit)
 
 
-def is_optimistic(point: Row) -> bool:
+def is_optimistic(point: PointRow) -> bool:
     """Return True if the true value at *point* may be worse than its mean."""
-    return bool(point["remark"] and point["runs"])
+    return bool(point.remark and point.runs)
 
 
-def format_mean(point: Row) -> str:
+def format_mean(point: PointRow) -> str:
     """Format the mean at *point*, marked if it may be optimistic."""
-    return format_column(point, "mean") + (OPTIMISTIC_MARK if is_optimistic(point) else "")
+    return format_measured(point, point.mean) + (OPTIMISTIC_MARK if is_optimistic(point) else "")
 
 
-def format_interval(point: Row) -> str:
+def format_interval(point: PointRow) -> str:
     """Format the confidence interval at *point*, or return an empty string if it is absent or too narrow to show."""
-    low, high = format_column(point, "low"), format_column(point, "high")
+    low, high = format_measured(point, point.low), format_measured(point, point.high)
     return f"{low} to {high}" if low != high else ""
 
 

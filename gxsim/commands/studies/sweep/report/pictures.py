@@ -8,9 +8,9 @@ from typing import Any
 import numpy as np
 
 from gxsim.commands.studies.sweep.axes import ResolvedAxis, format_axis_value
-from gxsim.commands.studies.sweep.report.measure_values import format_amount, format_effect, format_mean
-from gxsim.commands.studies.sweep.results import Row, Sweep
-from gxsim.commands.studies.sweep.tables import SensitivityRow
+from gxsim.commands.studies.sweep.report.measure_values import format_amount, format_mean, format_measured
+from gxsim.commands.studies.sweep.results import Sweep
+from gxsim.commands.studies.sweep.tables import PointRow, SensitivityRow
 from gxsim.model.spec.study import GRID
 from gxsim.report.charts.bar_rows import Bar, BarRow, Key, count_lines, draw_bar_chart
 from gxsim.report.charts.canvas import Canvas, Chart, get_colour
@@ -28,7 +28,7 @@ EFFECT, UNBOUNDED = Key("effect", "answering"), Key("unbounded", "bad")
 def list_sweep_charts(answer: Sweep) -> dict[str, Chart]:
     """Return the charts by title, most informative first. There are none if no point has a finite value."""
     plan, measure = answer.plan, answer.plan.measures[0].text
-    if not (points := [point for point in answer.ranking if math.isfinite(point["mean"])]):
+    if not (points := [point for point in answer.ranked_points if math.isfinite(point.mean_or_nan)]):
         return {}
     order = [influence.axis for influence in answer.influences()] or [axis.name for axis in plan.dimensions]
     axes = sorted(plan.dimensions, key=lambda axis: order.index(axis.name))
@@ -45,19 +45,19 @@ def list_sweep_charts(answer: Sweep) -> dict[str, Chart]:
     return charts
 
 
-def _value(answer: Sweep, point: Row, axis: ResolvedAxis) -> Any:
-    return next(value for dimension, value in answer.plan.values(point["point"]) if dimension is axis)
+def _value(answer: Sweep, point: PointRow, axis: ResolvedAxis) -> Any:
+    return next(value for dimension, value in answer.plan.values(point.point) if dimension is axis)
 
 
-def _classify(point: Row) -> Key:
-    if not point["point"]:
+def _classify(point: PointRow) -> Key:
+    if not point.point:
         return BASELINE
-    if point["rank"] == 1:
+    if point.rank == 1:
         return BEST
-    return LIKE_BEST if point["like_best"] else WORSE
+    return LIKE_BEST if point.like_best else WORSE
 
 
-def _star(point: Row) -> str:
+def _star(point: PointRow) -> str:
     return {BEST: "★", LIKE_BEST: "☆"}.get(_classify(point), "")
 
 
@@ -89,26 +89,26 @@ def _draw_map(answer: Sweep, both: Sequence[ResolvedAxis], canvas: Canvas) -> No
     """Draw a heat map of the best mean for each pair of values of the two axes *both*."""
     across, down = sorted(both, key=lambda axis: sum(len(format_axis_value(value)) + 4 for value in axis.values))
     columns, rows = ([*map(format_axis_value, axis.values)] for axis in (across, down))
-    cells: dict[tuple[int, int], Row] = {}
-    for point in answer.ranking:
+    cells: dict[tuple[int, int], PointRow] = {}
+    for point in answer.ranked_points:
         row, column = (format_axis_value(_value(answer, point, axis)) for axis in (down, across))
         cells.setdefault((rows.index(row), columns.index(column)), point)
-    best = answer.ranking[0]
-    low, high = find_colour_limits([point["mean"] for point in cells.values()], best["mean"])
+    best = answer.ranked_points[0]
+    low, high = find_colour_limits([point.mean_or_nan for point in cells.values()], best.mean_or_nan)
     (ax,) = canvas.add_panels([max(PANEL_LINES, count_lines(len(rows)))])
     means = np.full((len(rows), len(columns)), np.nan)
     has_space = len(columns) <= MAX_LABELLED_COLUMNS and len(rows) <= canvas.max_rows
     for (y, x), point in cells.items():
-        means[y, x] = np.nan_to_num(point["mean"], posinf=high, neginf=low)
+        means[y, x] = np.nan_to_num(point.mean_or_nan, posinf=high, neginf=low)
         if text := f"{_star(point)} {format_mean(point) if has_space else ''}".strip():
             ax.text(x, y, text, ha="center", va="center", size="small")
     # Translucent colours keep the text legible on a light and on a dark background.
-    colours = "YlOrRd" if best["mean"] <= low else "YlOrRd_r"
+    colours = "YlOrRd" if best.mean_or_nan <= low else "YlOrRd_r"
     xs, ys = np.arange(len(columns) + 1) - 0.5, np.arange(len(rows) + 1) - 0.5
     mesh = ax.pcolormesh(xs, ys, means, cmap=colours, vmin=low, vmax=high, alpha=0.5)
     if not has_space:
         colour_bar = canvas.figure.colorbar(mesh, ax=ax, extend="both")
-        colour_bar.ax.yaxis.set_major_formatter(partial(_format_tick, best["unit"]))
+        colour_bar.ax.yaxis.set_major_formatter(partial(_format_tick, best.unit))
         for gradient in colour_bar.ax.collections:
             gradient.set_rasterized(False)  # the content security policy of a page blocks embedded bitmaps
     step = math.ceil(len(columns) / MAX_LABELLED_COLUMNS)
@@ -124,27 +124,27 @@ def _draw_map(answer: Sweep, both: Sequence[ResolvedAxis], canvas: Canvas) -> No
         canvas.notes.append("Each cell shows the best point over the other axes.")
 
 
-def _label(answer: Sweep, point: Row, axes: Sequence[ResolvedAxis]) -> str:
+def _label(answer: Sweep, point: PointRow, axes: Sequence[ResolvedAxis]) -> str:
     """Label *point* with its number and values. The axis names would not fit."""
-    values = " · ".join(format_axis_value(_value(answer, point, axis)) for axis in axes if point["point"])
-    return f"{_star(point)} {point['point']}: {values or 'baseline'}".strip()
+    values = " · ".join(format_axis_value(_value(answer, point, axis)) for axis in axes if point.point)
+    return f"{_star(point)} {point.point}: {values or 'baseline'}".strip()
 
 
-def _draw_ranking(answer: Sweep, points: Sequence[Row], axes: Sequence[ResolvedAxis], canvas: Canvas) -> None:
+def _draw_ranking(answer: Sweep, points: Sequence[PointRow], axes: Sequence[ResolvedAxis], canvas: Canvas) -> None:
     """Draw the mean and confidence interval of the leading *points* and of the baseline."""
     shown, baseline = [*points[: min(MAX_BARS, canvas.max_rows - 1)]], answer.of_measure()[0]
-    if baseline["mean"] is not None and math.isfinite(baseline["mean"]):
+    if math.isfinite(baseline.mean_or_nan):
         shown.append(baseline)
     rows = [BarRow(_label(answer, point, axes), (), format_mean(point)) for point in shown]
     ax = draw_bar_chart(canvas, rows, "mean and 95% interval" if answer.plan.runs > 1 else "one run each")
     for y, point in enumerate(shown):
         style = _style(_classify(point))
-        if point["low"] is not None:
-            ax.plot([point["low"], point["high"]], [y, y], color=style["color"])
-        ax.plot(point["mean"], y, **style)
+        if point.low is not None and point.high is not None:
+            ax.plot([point.low, point.high], [y, y], color=style["color"])
+        ax.plot(point.mean_or_nan, y, **style)
     ax.relim()  # means are compared with each other, not with zero
     ax.locator_params(axis="x", nbins=5)
-    ax.xaxis.set_major_formatter(partial(_format_tick, points[0]["unit"]))
+    ax.xaxis.set_major_formatter(partial(_format_tick, points[0].unit))
     canvas.notes.append(f"Point: {' · '.join(axis.name for axis in axes)}")
 
 
@@ -155,13 +155,13 @@ def _draw_effects(influences: Sequence[SensitivityRow], canvas: Canvas) -> None:
     rows = []
     for row, effect in zip(influences[:MAX_BARS], effects, strict=False):
         bar = Bar(0, effect, EFFECT) if math.isfinite(effect) else Bar(0, 2 * longest, UNBOUNDED)
-        rows.append(BarRow(row.axis, [bar], format_effect(row, row.effect)))
+        rows.append(BarRow(row.axis, [bar], format_measured(row, row.effect)))
     ax = draw_bar_chart(canvas, rows, "effect")
     ax.locator_params(axis="x", nbins=5)
     ax.xaxis.set_major_formatter(partial(_format_tick, influences[0].unit))
 
 
-def _draw_panels(answer: Sweep, points: Sequence[Row], axes: Sequence[ResolvedAxis], canvas: Canvas) -> None:
+def _draw_panels(answer: Sweep, points: Sequence[PointRow], axes: Sequence[ResolvedAxis], canvas: Canvas) -> None:
     """Draw one scatter plot per axis, with the mean of each point against its value on that axis."""
     shown = axes[:MAX_PANELS]
     panels = canvas.add_panels([PANEL_LINES] * math.ceil(len(shown) / 2), min(2, len(shown)), sharey=True)
@@ -169,14 +169,14 @@ def _draw_panels(answer: Sweep, points: Sequence[Row], axes: Sequence[ResolvedAx
         for key in MARKERS:
             if chosen := [point for point in points if _classify(point) is key]:
                 positions = [_position(axis, _value(answer, point, axis)) for point in chosen]
-                ax.plot(positions, [point["mean"] for point in chosen], **_style(key))
+                ax.plot(positions, [point.mean_or_nan for point in chosen], **_style(key))
         ax.set(xscale="log" if axis.is_log else "linear", xlabel=canvas.shorten([axis.name], 0.42)[0])
         ticks = [*axis.values[:: math.ceil(len(axis.values) / 5)], *([axis.value_at(0.5)] if axis.is_range else [])]
         labels = canvas.shorten([*map(format_axis_value, ticks)], 0.4 / len(ticks))
         ax.set_xticks([_position(axis, value) for value in ticks], labels)
         ax.minorticks_off()
         ax.margins(0.1)
-        ax.yaxis.set_major_formatter(partial(_format_tick, points[0]["unit"]))
+        ax.yaxis.set_major_formatter(partial(_format_tick, points[0].unit))
         ax.grid(alpha=0.4)
     for ax in panels[len(shown) :]:
         ax.remove()

@@ -12,15 +12,22 @@ from gxsim.commands.studies.sweep.metrics import HOLDS, YEARLY, down_at_start
 from gxsim.commands.studies.sweep.plan import ASSUMED_FILE
 from gxsim.commands.studies.sweep.report.measure_values import (
     OPTIMISTIC_MARK,
-    format_column,
-    format_effect,
     format_interval,
     format_mean,
+    format_measured,
     format_seeds,
     is_optimistic,
 )
-from gxsim.commands.studies.sweep.results import Row, Sweep, is_noise
-from gxsim.commands.studies.sweep.tables import FAILED_RUNS, POINT_NOTES, POINTS, SENSITIVITY, SensitivityRow
+from gxsim.commands.studies.sweep.results import Sweep, is_noise
+from gxsim.commands.studies.sweep.tables import (
+    FAILED_RUNS,
+    POINT_NOTES,
+    POINTS,
+    SENSITIVITY,
+    FailedRunRow,
+    PointRow,
+    SensitivityRow,
+)
 from gxsim.model.base.notes import ABOUT_NODE_FAILURE, ABOUT_OUTAGES
 from gxsim.model.spec.fault import has_random_faults
 from gxsim.model.spec.study import GRID, MORRIS, SOBOL
@@ -76,45 +83,46 @@ def _metrics(result: Sweep) -> list[int]:
 
 
 def _headline(result: Sweep) -> str:
-    ranking, baseline = result.ranking, result.of_measure()[0]
-    measure = baseline["measure"]
+    ranking, baseline = result.ranked_points, result.of_measure()[0]
+    measure = baseline.measure
     if not ranking:
         return f"No point has a value for {measure} in all of its runs."
     best, worst = ranking[0], ranking[-1]
     if not result.has_study:
-        ends = sorted((best, worst), key=lambda point: point["mean"])
-        spread = " to ".join(dict.fromkeys(format_column(point, "mean") for point in ends))
+        ends = sorted((best, worst), key=lambda point: point.mean_or_nan)
+        spread = " to ".join(dict.fromkeys(format_measured(point, point.mean) for point in ends))
         return f"{measure} {_value(baseline)} as assumed, and {spread} under other assumptions."
-    if len(ranking) > 1 and math.isclose(best["mean"], worst["mean"]):
+    if len(ranking) > 1 and math.isclose(best.mean_or_nan, worst.mean_or_nan):
         return f"{measure} {_value(best)} at all {len(ranking)} points."
-    outcome = f"{measure} {_value(best)} (baseline: {format_column(baseline, 'mean')})."
-    headline = f"Best: {result.plan.label(best['point'])}; {outcome}"
-    return headline if len(headline) <= HEADLINE_WIDTH else f"Best: point {best['point']}; {outcome}"
+    outcome = f"{measure} {_value(best)} (baseline: {format_measured(baseline, baseline.mean)})."
+    headline = f"Best: {result.plan.label(best.point)}; {outcome}"
+    return headline if len(headline) <= HEADLINE_WIDTH else f"Best: point {best.point}; {outcome}"
 
 
-def _value(point: Row) -> str:
+def _value(point: PointRow) -> str:
     """Phrase the mean at *point* as "is VALUE", or as "is met in SHARE of runs" for a pass/fail measure."""
-    mean = format_column(point, "mean")
-    return f"is met in {mean} of runs" if point["unit"] == HOLDS else f"is {mean}"
+    mean = format_measured(point, point.mean)
+    return f"is met in {mean} of runs" if point.unit == HOLDS else f"is {mean}"
 
 
 def _list_blocks(result: Sweep) -> Iterator[Block]:
     """Yield blocks on failed runs, on unmet expectations, and on the assumed value that matters most."""
-    if points := list(dict.fromkeys(result.failed_runs.columns["point"])):
-        title = f"{len(result.failed_runs)} of {counted(result.played, 'run')} failed, at {_point_numbers(points)}"
-        yield Block(title=title, why=result.failed_runs.columns["error"][0], tone="bad")
-    ranking, fixes = result.ranking, list_finding_fixes(result.fixes)
+    if failed := result.failed_runs.records():
+        points = list(dict.fromkeys(run.point for run in failed))
+        title = f"{len(failed)} of {counted(result.played, 'run')} failed, at {_point_numbers(points)}"
+        yield Block(title=title, why=failed[0].error, tone="bad")
+    ranking, fixes = result.ranked_points, list_finding_fixes(result.fixes)
     if not ranking:
         return
     if result.has_study:
-        if unmet := result.list_unmet([ranking[0]["point"]]):
+        if unmet := result.list_unmet([ranking[0].point]):
             why = f"Not met at the best point: {list_whole_names(unmet, 70)}."
-            yield Block(title=f"Point {ranking[0]['point']}: misses an expectation", why=why, fixes=fixes)
+            yield Block(title=f"Point {ranking[0].point}: misses an expectation", why=why, fixes=fixes)
         return
-    unmet = result.list_unmet([0, *(point["point"] for point in ranking)])
+    unmet = result.list_unmet([0, *(point.point for point in ranking)])
     why = f"Not met under every assumption: {list_whole_names(unmet, 65)}." if unmet else ""
     if influences := result.significant_influences:
-        effect = f"It changes {result.plan.measures[0].text} by {format_effect(influences[0], influences[0].effect)}."
+        effect = f"It changes {result.plan.measures[0].text} by {format_measured(influences[0], influences[0].effect)}."
         title = f"{influences[0].axis}: the assumed value with the largest effect"
         yield Block(title=title, why=f"{effect} {why}".strip(), fixes=fixes)
     elif unmet:
@@ -122,14 +130,14 @@ def _list_blocks(result: Sweep) -> Iterator[Block]:
 
 
 def _describe_effects(result: Sweep) -> Iterator[str]:
-    if not (ranking := result.ranking):
+    if not (ranking := result.ranked_points):
         return
     if not result.has_study:  # the user has not chosen the measure
         measure = result.plan.measures[0]
         yield f"{measure.text} is the {measure.meaning}."
     if result.has_study or not result.significant_influences:  # otherwise a block names the axis
         yield _largest_effect(result)
-    if result.has_study and (tied := sum(point["like_best"] for point in ranking[1:])):
+    if result.has_study and (tied := sum(1 for point in ranking[1:] if point.like_best)):
         yield f"{tied} other {plural(tied, 'point is', 'points are')} statistically tied with the best."
 
 
@@ -141,7 +149,7 @@ def _largest_effect(result: Sweep) -> str:
     """Return a sentence that names the axis with the largest significant effect, or says why there is none."""
     influences = result.influences()
     if significant := result.significant_influences:
-        return f"Largest effect: {significant[0].axis} ({format_effect(significant[0], significant[0].effect)})."
+        return f"Largest effect: {significant[0].axis} ({format_measured(significant[0], significant[0].effect)})."
     if any(influence.effect for influence in influences):
         return "No axis has a significant effect. More runs may reveal one."
     if influences and all(influence.effect == 0 for influence in influences):
@@ -151,11 +159,11 @@ def _largest_effect(result: Sweep) -> str:
 
 def _find_next_step(result: Sweep) -> NextStep | None:
     """Suggest rerunning the best point of a Study, or the worst set of assumed values, if the best mean is finite."""
-    ranking = result.ranking
-    if not ranking or not math.isfinite(ranking[0]["mean"]):
+    ranking = result.ranked_points
+    if not ranking or not math.isfinite(ranking[0].mean_or_nan):
         return None
     point, purpose = (ranking[0], "best point") if result.has_study else (ranking[-1], "worst assumptions")
-    return NextStep(f"Simulate the {purpose} alone", parse_command(result.plan.replay_arguments(point["point"])))
+    return NextStep(f"Simulate the {purpose} alone", parse_command(result.plan.replay_arguments(point.point)))
 
 
 def _list_assumptions(result: Sweep) -> Iterator[str]:
@@ -165,15 +173,15 @@ def _list_assumptions(result: Sweep) -> Iterator[str]:
 
 
 def _list_omissions(result: Sweep) -> Iterator[str]:
-    plan, ranking = result.plan, result.ranking
+    plan, ranking = result.plan, result.ranked_points
     mark = f" ({OPTIMISTIC_MARK})" if result.has_study else ""
     if point := next(filter(is_optimistic, ranking), None):
-        yield f"Point {point['point']} may be worse{mark}: {point['remark']}."
-    failed = set(result.failed_runs.columns["point"])
-    if unranked := [point for point in result.of_measure()[1:] if not point["rank"] and point["point"] not in failed]:
-        yield f"Not ranked: {_point_numbers([point['point'] for point in unranked])} ({unranked[0]['remark']})."
+        yield f"Point {point.point} may be worse{mark}: {point.remark}."
+    failed = {run.point for run in result.failed_runs.records()}
+    if unranked := [point for point in result.of_measure()[1:] if not point.rank and point.point not in failed]:
+        yield f"Not ranked: {_point_numbers([point.point for point in unranked])} ({unranked[0].remark})."
     if ranking and result.has_study:
-        notes = (note for note in result.point_notes.records() if note.point == ranking[0]["point"])
+        notes = (note for note in result.point_notes.records() if note.point == ranking[0].point)
         yield from [f"At the best point, {note.note}." for note in notes if not note.assumed][:3]
     for axis, sampled in zip(plan.dimensions, zip(*plan.design.points, strict=True), strict=True):
         if not axis.is_range and (
@@ -193,8 +201,8 @@ def _rates_caveats(result: Sweep) -> Iterator[str]:
         if any("failureRates" in field.words for axis in plan.dimensions for field in axis.fields):
             yield f"failureRates affect only the measure {YEARLY}(product), not these runs."
         return
-    if result.ranking and len({basis.rates for basis in result.bases.values()}) > 1:
-        yield f"Points use different rates; the best uses {result.bases[result.ranking[0]['point']].rates_text}."
+    if result.ranked_points and len({basis.rates for basis in result.bases.values()}) > 1:
+        yield f"Points use different rates; the best uses {result.bases[result.ranked_points[0].point].rates_text}."
     else:
         yield from rates_caveats(plan.long_run)
     if plan.long_run.product and plan.long_run.failing:
@@ -205,7 +213,7 @@ def _sampling_caveats(result: Sweep) -> Iterator[str]:
     """Yield a caveat if the requested precision was not reached, or there are too few runs per point."""
     plan = result.plan
     if plan.precision is not None:
-        if imprecise := [point["point"] for point in result.of_measure() if point["runs"] and not point["precise"]]:
+        if imprecise := [point.point for point in result.of_measure() if point.runs and not point.precise]:
             yield f"The precision of ±{plan.precision.text} was not reached at {_point_numbers(imprecise)}."
     elif all(measure.is_yearly for measure in plan.measures):
         return
@@ -228,21 +236,21 @@ def _points_grid(result: Sweep) -> Grid:
     """Build the table of the sweep's parameter combinations, best first, with at most ``MAX_ROWS`` rows."""
     plan, expectations = result.plan, result.expectations.values()
     first, *others = map(result.of_measure, _metrics(result))
-    points = [*result.ranking, *(point for point in first[1:] if not point["rank"])][:MAX_ROWS]
+    points = [*result.ranked_points, *(point for point in first[1:] if not point.rank)][:MAX_ROWS]
     has_unequal_runs = bool(plan.precision or len(result.failed_runs))
     rows = []
     for point in points:
-        number = point["point"]
+        number = point.point
         met = f"{sum(is_met[number] for is_met in expectations)} of {len(expectations)}"
         rows.append(
             row(
                 str(number),
                 *(format_axis_value(value) for _, value in plan.values(number)),
-                Cell(format_mean(point), "good" if point["like_best"] else ""),
+                Cell(format_mean(point), "good" if point.like_best else ""),
                 format_interval(point) or "–",
                 *(format_mean(measure[number]) for measure in others),
-                met if expectations and point["runs"] else "–",
-                str(point["runs"]) if has_unequal_runs else "–",
+                met if expectations and point.runs else "–",
+                str(point.runs) if has_unequal_runs else "–",
             )
         )
     columns = (
@@ -251,7 +259,7 @@ def _points_grid(result: Sweep) -> Grid:
         Heading(plan.measures[0].text, numeric=True, keep_if_constant=True),
         Heading("95% interval", numeric=True, keep_if_constant=True),
         *(
-            Heading(measure[0]["measure"], numeric=True, min_terminal_width=WIDE, keep_if_constant=True)
+            Heading(measure[0].measure, numeric=True, min_terminal_width=WIDE, keep_if_constant=True)
             for measure in others
         ),
         Heading("Expectations met", numeric=True, keep_if_constant=True),
@@ -276,15 +284,15 @@ def _effects_grid(result: Sweep, index: int) -> Grid:
     axes = {axis.name: axis for axis in plan.dimensions}
     rows = []
     for influence in result.influences(index):
-        effect = Cell(format_effect(influence, influence.effect))
+        effect = Cell(format_measured(influence, influence.effect))
         if influence.effect == 0:
             effect = Cell("none", "quiet")
         elif is_noise(influence):
             effect = Cell(f"{effect.text} (noise)", "quiet")
         elif round(influence.effect_error or 0, 9):
-            effect = Cell(f"{effect.text} ± {format_effect(influence, influence.effect_error)}")
+            effect = Cell(f"{effect.text} ± {format_measured(influence, influence.effect_error)}")
         rows.append(row(influence.axis, _axis_values(axes[influence.axis]), effect, *_variance_shares(influence)))
-    is_partial = any(point["runs"] < plan.runs or math.isinf(point["mean"]) for point in result.of_measure(index)[1:])
+    is_partial = any(point.runs < plan.runs or math.isinf(point.mean_or_nan) for point in result.of_measure(index)[1:])
     grid = Grid(
         name=SENSITIVITY.name,
         title=f"Effects on {plan.measures[index].text}",
@@ -310,31 +318,31 @@ def _variance_shares(influence: SensitivityRow) -> tuple[str, str]:
 
 
 def _expectations_grid(result: Sweep) -> Grid:
-    failed = set(result.failed_runs.columns["point"])
+    failed = {run.point for run in result.failed_runs.records()}
     rows = []
     for index, is_met in result.expectations.items():
         baseline = result.of_measure(index)[0]
         status = Cell("met", "good") if is_met[0] else Cell("not met", "bad")
-        if baseline["mean"] is None:
+        if baseline.mean is None:
             status = Cell("unknown", "warn")
         outcomes = [is_met[point] for point in result.plan.points[1:] if point not in failed]
         axis = next((influence.axis for influence in result.influences(index) if influence.effect), "–")
-        rows.append(row(baseline["measure"], status, f"{sum(outcomes)} of {len(outcomes)}", axis))
+        rows.append(row(baseline.measure, status, f"{sum(outcomes)} of {len(outcomes)}", axis))
     columns = (Heading("Expectation"), Heading("Baseline"), Heading("Points met", numeric=True), Heading("Main axis"))
     legend = "An expectation is met at a point if every run meets it."
     return Grid(name=POINTS.name, title="Expectations", legend=legend, columns=columns, rows=tuple(rows))
 
 
 def _failed_runs_grid(result: Sweep) -> Grid:
-    groups = defaultdict[tuple[int, str], list[Row]](list)
-    for run in result.failed_runs.rows():
-        groups[run["point"], run["error"]].append(run)
+    groups = defaultdict[tuple[int, str], list[FailedRunRow]](list)
+    for run in result.failed_runs.records():
+        groups[run.point, run.error].append(run)
     rows = [
         row(
             f"{point}: {result.plan.label(point)}",
-            listed([str(run["seed"]) for run in runs]),
+            listed([str(run.seed) for run in runs]),
             error,
-            runs[0]["command"],
+            runs[0].command,
         )
         for (point, error), runs in groups.items()
     ]
@@ -350,7 +358,7 @@ def _failed_runs_grid(result: Sweep) -> Grid:
 def _point_notes_grid(result: Sweep) -> Grid:
     points = defaultdict[str, list[str]](list)
     for point in filter(is_optimistic, result.of_measure()):
-        points[f"may be worse: {point['remark']}"].append(str(point["point"] or "baseline"))
+        points[f"may be worse: {point.remark}"].append(str(point.point or "baseline"))
     for note in result.point_notes.records():
         points[note.note].append(str(note.point or "all"))
     rows = tuple(row(listed(numbers), note) for note, numbers in points.items())

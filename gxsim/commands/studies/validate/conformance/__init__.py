@@ -47,7 +47,7 @@ from gxsim.loader.files.csv_tables import read_table
 from gxsim.loader.files.fields import as_list
 from gxsim.loader.files.files import read_text_file
 from gxsim.loader.files.in_memory import expand_home
-from gxsim.model.base.table import Row, Table, TableSchema
+from gxsim.model.base.table import AnyTable, Row, TableSchema
 from gxsim.util.csv_table import normalise_name
 
 FAMILIES: tuple[RecordingFamily, ...] = (
@@ -161,7 +161,7 @@ class Agreement(CommandResult):
         return bool(self.families) and all(family.good for family in self.families)
 
     @property
-    def tables(self) -> Mapping[str, Table]:
+    def tables(self) -> Mapping[str, AnyTable]:
         """The tables ``agreement``, ``scenarios`` and ``disagreements``."""
         return tables_by_name(
             AGREEMENT.build(

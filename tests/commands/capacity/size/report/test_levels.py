@@ -6,6 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from gxsim.analysis.capacity.sizing.limit import LOSS, RESERVE, RESOURCE, STAYING, SizeLimit
+from gxsim.analysis.capacity.sizing.mix_table import ResilienceRow
 from gxsim.analysis.capacity.sizing.surplus_tables import IDLE_PARTS, IdlePartRow
 from gxsim.commands.capacity.size.report import size_plot
 from gxsim.commands.capacity.size.report.grids import (
@@ -17,7 +18,7 @@ from gxsim.commands.capacity.size.report.grids import (
     resilience_grid,
 )
 from gxsim.commands.capacity.size.report.size_plot import EXISTING, NEW, REMOVABLE
-from gxsim.commands.capacity.size.resilience_table import RESILIENCE, ResilienceRow
+from gxsim.commands.capacity.size.resilience_table import RESILIENCE
 from tests.support.cases.sizings import NODE, adding, build_sizing, lose_largest_node, mix, not_fitting, removing
 
 

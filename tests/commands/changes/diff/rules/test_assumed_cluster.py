@@ -261,7 +261,7 @@ def storage(provisioner, **spec):
 
 
 def multi_attach_errors(result):
-    return sum(row["unready"] for row in result.unready_rollouts.typed_rows() if is_multi_attach(row["why"]))
+    return sum(row.unready for row in result.unready_rollouts.records() if is_multi_attach(row.why))
 
 
 EBS = storage("ebs.csi.aws.com")
