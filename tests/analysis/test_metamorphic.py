@@ -202,6 +202,8 @@ def effects(impacts):
     }
 
 
+@pytest.mark.slow
+@pytest.mark.usefixtures("few_scheduling_orders")  # races are not compared
 def test_lose_and_survive_find_the_same_impacts(subject):
     case = gxsim.load("c.json")
     for damage in gxsim.survive(case, sizes=(1,), score=False, advise=False, jobs=1).damages:

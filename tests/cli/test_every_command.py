@@ -15,7 +15,7 @@ from tests.support.answers import assert_brief_closing, foot_of, screen, unwrapp
 from tests.support.command_lines import SNAPSHOT, WITH_TABLES
 from tests.support.paths import ROOT, TESTS
 
-WITH_LIST = {"scenarios": ("", "tables"), "validate": ("recordings", "families")}
+WITH_LIST = {"scenarios": ("", "tables"), "validate": ("recordings/dump_restore.json.gz", "families")}
 WITH_FILES = {"init": f"{SNAPSHOT} --out out", "snapshot": f"out/snapshot.json {SNAPSHOT}"}
 
 
