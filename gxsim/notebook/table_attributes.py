@@ -19,6 +19,7 @@ class TableAttributes:
     assertions: DataFrame
     autoscalers: DataFrame
     availability: DataFrame
+    away: DataFrame
     blocked_replacements: DataFrame
     bridged: DataFrame
     caches: DataFrame
@@ -79,6 +80,7 @@ class TableAttributes:
     failure_rates: DataFrame
     figures: DataFrame
     findings: DataFrame
+    fits: DataFrame
     fix_first: DataFrame
     fixes: DataFrame
     full_disks: DataFrame
@@ -101,6 +103,7 @@ class TableAttributes:
     incident_objects: DataFrame
     interrupted: DataFrame
     interrupted_services: DataFrame
+    intervals: DataFrame
     isolation: DataFrame
     jobs: DataFrame
     lags: DataFrame
@@ -129,6 +132,7 @@ class TableAttributes:
     lost_majorities: DataFrame
     lost_standbys: DataFrame
     lost_voters: DataFrame
+    matrix: DataFrame
     missing_pods: DataFrame
     mixes: DataFrame
     months: DataFrame
@@ -179,6 +183,7 @@ class TableAttributes:
     quorum_domains: DataFrame
     quorum_subsets: DataFrame
     quorum_worst_moment: DataFrame
+    quorums: DataFrame
     quotas: DataFrame
     races: DataFrame
     ranges: DataFrame
