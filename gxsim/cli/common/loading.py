@@ -37,7 +37,8 @@ def _read_options(**values: Any) -> LoadOptions:
     for name, value in given.items():
         if value is True:
             given[name] = not getattr(DEFAULT_OPTIONS, name)
-    return LoadOptions(**given | {"variables": _parse_variables(given.get("variables", ()))})
+    given["variables"] = _parse_variables(given.get("variables", ()))
+    return LoadOptions(**given)
 
 
 def load_scenario(scenario: str, files: Sequence[Path] | None, loading: LoadOptions) -> Case:
