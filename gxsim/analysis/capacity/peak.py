@@ -4,8 +4,9 @@ import math
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import suppress
-from dataclasses import dataclass
 from typing import Annotated
+
+from msgspec import Struct
 
 from gxsim.analysis.fit.placement.later_pods import find_autoscaled_workloads
 from gxsim.analysis.fit.placement.peak_fit import find_lowest_priority
@@ -34,8 +35,7 @@ class PeakHpaRow(Row, frozen=True):
 AUTOSCALERS = TableSchema.of(PeakHpaRow, "autoscalers", given_by=("gxsim headroom",))
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Peak:
+class Peak(Struct, frozen=True, kw_only=True):
     """The cluster ``state`` at peak.
 
     ``pending`` counts the additional pods that are rejected or cannot be scheduled.

@@ -1,10 +1,11 @@
 """Raise the quotas that reject pods today, so that a plan which advises this has capacity for those pods."""
 
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import Any
 
 import numpy as np
+from msgspec import Struct
 
 from gxsim.analysis.base.state.initial_state import build_unscheduled_state
 from gxsim.analysis.fit.buying.trial_nodes import create_pods
@@ -20,8 +21,7 @@ from gxsim.model.base.table import Table
 from gxsim.model.k8s.pod import OwnerReference, Pod
 
 
-@dataclass(frozen=True, slots=True)
-class RaisedQuotas:
+class RaisedQuotas(Struct, frozen=True):
     """The ``case`` with the new ``limits``, and the pods that admission has ``rejected`` without them."""
 
     case: Case

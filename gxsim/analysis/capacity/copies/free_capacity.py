@@ -6,6 +6,7 @@ from dataclasses import dataclass, replace
 from functools import cache, cached_property, partial
 
 import numpy as np
+from msgspec import Struct
 from numpy.typing import NDArray
 
 from gxsim.analysis.capacity.copies.identical_replicas import attachable_copies, is_representative
@@ -114,8 +115,7 @@ class SearchOptions:
 DEFAULT_SEARCH = SearchOptions()
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class FilterResult:
+class FilterResult(Struct, frozen=True, kw_only=True):
     """The nodes that pass the scheduler's filters for a plain pod, ignoring resources.
 
     ``codes`` has one entry per node: -1 if it passes, otherwise an index into ``reasons``. If ``is_static``, the result

@@ -2,9 +2,9 @@
 
 from collections import Counter
 from collections.abc import Mapping
-from dataclasses import dataclass
 
 import numpy as np
+from msgspec import Struct
 from numpy.typing import NDArray
 
 from gxsim.analysis.base.runs.parallel import Nodes, map_failures
@@ -25,8 +25,7 @@ from gxsim.model.spec.placement_metrics import METRICS
 from gxsim.simulation.dependencies.quorum_stores import quorum_tolerance
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class PlacementQuality:
+class PlacementQuality(Struct, frozen=True, kw_only=True):
     """The ``metrics`` of a placement, by the names in ``METRICS``.
 
     ``quorum`` is the number of node failures that each consensus group tolerates. ``pending`` is the number of Pending

@@ -5,6 +5,8 @@ from dataclasses import dataclass, field, replace
 from math import inf
 from typing import TYPE_CHECKING, Annotated, NamedTuple
 
+from msgspec import Struct
+
 from gxsim.analysis.base.assumed_load import AssumedLoad, Assumption
 from gxsim.analysis.base.runs.failures import Failure, FailureKind
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
@@ -125,8 +127,7 @@ class LimitRow:
     full_at: Mapping[str, FullAt]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class PathOutage:
+class PathOutage(Struct, frozen=True, kw_only=True):
     """After ``failure``, requests on ``paths`` fail until repair. If it ``is_total``, all requests do.
 
     Either ``causes`` stay down, or the populations ``locked_out`` lose their entry node.

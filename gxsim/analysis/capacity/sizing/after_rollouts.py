@@ -10,6 +10,7 @@ from functools import cache
 from typing import Annotated
 
 import numpy as np
+from msgspec import Struct
 
 from gxsim.analysis.base.runs.work_budget import SWEEP_WORK, WorkBudget
 from gxsim.analysis.capacity.large_pods import LARGE_SHARE, measure_pod_shares, name_original, raise_priority
@@ -42,8 +43,7 @@ class RolloutShortageRow(Row, frozen=True):
 ROLLOUT_SHORTAGES = TableSchema.of(RolloutShortageRow, "rollout_shortages", given_by=("gxsim size",))
 
 
-@dataclass(frozen=True, slots=True)
-class LastingPlan:
+class LastingPlan(Struct, frozen=True):
     """The further ``nodes``, as rows of ``mixes``, with which a plan lasts if the workloads ``preempting`` may preempt.
 
     Their ``cost`` is per hour, or else a count. They exceed the limits of the ``full_pools``.

@@ -11,11 +11,12 @@ the condition keeps. Only the removals of ``size`` itself are verified. The othe
 import math
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import cached_property
 from typing import NamedTuple
 
 import numpy as np
+from msgspec import Struct
 
 from gxsim.analysis.capacity.reserves import NO_RESERVES, RemovalGuard
 from gxsim.analysis.capacity.sizing.node_removal_search import RemovalSearch, find_unsafe_nodes
@@ -70,8 +71,7 @@ class DrainPass(NamedTuple):
     blocker: str = ""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class PoolSurplus:
+class PoolSurplus(Struct, frozen=True, kw_only=True):
     """The nodes of ``pool`` that are ``removed``, those that are ``withheld``, and the ``failover`` pass after that."""
 
     pool: Pool

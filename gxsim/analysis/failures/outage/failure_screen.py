@@ -6,13 +6,13 @@ neighbours, so ``FailureScreen.risk`` says which failures still need a simulatio
 
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator
-from dataclasses import dataclass
 from enum import IntEnum
 from functools import cached_property
 from itertools import combinations, product
 from typing import NamedTuple
 
 import numpy as np
+from msgspec import Struct
 from numpy.typing import NDArray
 
 from gxsim.analysis.base.runs.failures import Failure, FailureKind
@@ -61,8 +61,7 @@ class FailureRisk(IntEnum):
     OUTAGE = 5  # the graph shows an outage; for a set of nodes, one that none of them causes alone
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class GraphImpact:
+class GraphImpact(Struct, frozen=True, kw_only=True):
     """The effect of a failure on the graph. ``down`` and ``at_risk`` hold the objects that ``find_outages`` reports."""
 
     down: frozenset[Vertex]
@@ -73,8 +72,7 @@ class GraphImpact:
     is_contained: bool  # its only dependents, if any, are quorums and a control plane that stay up
 
 
-@dataclass(frozen=True, slots=True, eq=False)
-class _Replicas:
+class _Replicas(Struct, frozen=True, eq=False):
     """The ready pods of *subject* per node. It stays up if at most *spare* of them fail.
 
     *unsteady* counts its pods that are unready or change in the baseline. *is_data* marks a failure that does not

@@ -3,8 +3,9 @@
 import math
 from bisect import bisect
 from collections.abc import Collection, Iterable, Iterator, Sequence
-from dataclasses import dataclass
 from enum import Enum, auto
+
+from msgspec import Struct
 
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.failures.outage.effects import Effect, FailedConnections, FailedRequests
@@ -30,8 +31,7 @@ class HarmKind(Enum):
     LEDGER = auto()  # channels commit no writes
 
 
-@dataclass(frozen=True, slots=True)
-class UserHarm:
+class UserHarm(Struct, frozen=True):
     """The *impacts* of one *kind*, which hit a *share* of all requests; None if that is unknown."""
 
     kind: HarmKind

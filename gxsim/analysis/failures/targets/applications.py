@@ -2,10 +2,12 @@
 
 from collections import Counter, defaultdict
 from collections.abc import Iterable
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from enum import StrEnum
 from fnmatch import fnmatchcase
 from functools import cached_property
+
+from msgspec import Struct
 
 from gxsim.analysis.base.application_names import ApplicationNames
 from gxsim.analysis.failures.outage.impact import HOST
@@ -32,8 +34,7 @@ class ApplicationKind(StrEnum):
 PREFIXES = tuple(f"{kind}:" for kind in ApplicationKind)
 
 
-@dataclass(frozen=True, slots=True, order=True)
-class Application:
+class Application(Struct, frozen=True, order=True):
     """A release, an instance or a single workload; or else DNS, the control plane, users or a channel."""
 
     kind: ApplicationKind

@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from functools import cached_property, partial
 from typing import Annotated
 
-from msgspec import structs
+from msgspec import Struct, structs
 
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.failures.outage.damage import Damage
@@ -85,8 +85,7 @@ APPLICATIONS = TableSchema.of(
 )
 
 
-@dataclass(frozen=True, slots=True)
-class ApplicationOutcome:
+class ApplicationOutcome(Struct, frozen=True):
     """The effect of one kind of failure on an application. ``judgements`` are sorted worst first, and never empty."""
 
     application: Application

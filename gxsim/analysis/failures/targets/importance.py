@@ -9,10 +9,12 @@ priority classes and hosts are no signals, because charts add them to a blog as 
 
 from collections import Counter
 from collections.abc import Iterable
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from enum import Enum, IntEnum
 from functools import cached_property
 from typing import Annotated, Any
+
+from msgspec import Struct
 
 from gxsim.analysis.failures.outage.impact import ImpactClass
 from gxsim.analysis.failures.outage.impact_classes import ImpactClassifier
@@ -87,8 +89,7 @@ EVIDENCE_BY_SIGN = {
 }
 
 
-@dataclass(frozen=True, slots=True)
-class Rating:
+class Rating(Struct, frozen=True):
     """The class of a workload, the *evidence* for it, and the number of other replicated workloads that need it."""
 
     importance_class: ImportanceClass

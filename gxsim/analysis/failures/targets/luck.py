@@ -11,10 +11,11 @@ constraint unless it has ``minDomains: 2``, because the constraint skips cordone
 import math
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import cached_property
 
 import numpy as np
+from msgspec import Struct
 
 from gxsim.analysis.base.state.colocation import Colocation, Replicas, find_pinned_nodes
 from gxsim.analysis.failures.outage.find_impacts import find_impacts
@@ -40,8 +41,7 @@ FAILURES = (Disruption.NODE, Disruption.ZONE, Disruption.DRAIN)
 MIN_REDUNDANT = 2
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Luck:
+class Luck(Struct, frozen=True, kw_only=True):
     """A Service, quorum or workload (*subject*) that survives a *failure* only in the present state of the cluster.
 
     Attributes

@@ -8,9 +8,10 @@ namespaces such as ``data`` and ``prod``.
 
 import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from functools import cached_property
+
+from msgspec import Struct
 
 from gxsim.analysis.failures.targets.applications import PREFIXES, Application
 from gxsim.analysis.failures.targets.judge import Judge, Status
@@ -33,8 +34,7 @@ TELEMETRY_NAME = re.compile(
 )
 
 
-@dataclass(frozen=True, slots=True)
-class UnseenOutcome:
+class UnseenOutcome(Struct, frozen=True):
     """A *workload* of *application* that is not simulated, with the target that covers it in each kind of failure.
 
     Its *status* is accepted or undecided.
@@ -46,8 +46,7 @@ class UnseenOutcome:
     status: Status
 
 
-@dataclass(frozen=True, slots=True)
-class AbsentBackend:
+class AbsentBackend(Struct, frozen=True):
     """The key of a *service* that the input lacks, the *host* by which it is called, and its *callers*."""
 
     service: str

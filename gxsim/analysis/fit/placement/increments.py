@@ -5,6 +5,8 @@ from dataclasses import dataclass, replace
 from functools import lru_cache
 from typing import Protocol
 
+from msgspec import Struct
+
 from gxsim.analysis.fit.placement.resource_measures import RequestRewriter
 from gxsim.kube.controllers.admission.admission import Admission, AdmissionError
 from gxsim.kube.controllers.admission.observed_admission import apply_webhook_mutations
@@ -37,8 +39,7 @@ class Increment(Protocol):
         ...
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class PodIncrement:
+class PodIncrement(Struct, frozen=True, kw_only=True):
     """A bare pod. All copies share the same PVCs (``claims``).
 
     ``size`` describes the requests of a pod that has no manifest.
@@ -61,8 +62,7 @@ class PodIncrement:
         ]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class ReplicaIncrement:
+class ReplicaIncrement(Struct, frozen=True, kw_only=True):
     """One more replica of an existing workload. A StatefulSet replica gets its own PVCs.
 
     ``maker`` is the index of the owner that creates its pods. If it is unset, it is looked up for each copy.
@@ -88,8 +88,7 @@ class ReplicaIncrement:
         return [_create_pod(state, admission, pod, recount, f"{self.namespace}/{self.workload}")]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class StatefulSetIncrement:
+class StatefulSetIncrement(Struct, frozen=True, kw_only=True):
     """The next pod of a StatefulSet that is not in the cluster. It has its own PVCs, plus the shared ``claims``."""
 
     name: str

@@ -2,11 +2,12 @@
 
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import cached_property, partial
 from typing import NamedTuple
 
 import numpy as np
+from msgspec import Struct
 from numpy.typing import NDArray
 
 from gxsim.analysis.fit.outcomes import Rescheduling
@@ -34,8 +35,7 @@ def _no_amounts(state: ClusterState, pods: Sequence[int] = ()) -> Mapping[int, A
     return {}
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class ResourceMeasure:
+class ResourceMeasure(Struct, frozen=True, kw_only=True):
     """One way to count pods against node capacity.
 
     Attributes

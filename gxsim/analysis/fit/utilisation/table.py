@@ -1,11 +1,12 @@
 """The inputs and the result of ``LoadMeter.measure``."""
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from functools import cached_property
 from typing import NamedTuple
 
 import numpy as np
+from msgspec import Struct, field
 from numpy.typing import NDArray
 
 from gxsim.kube.demand.supply import CpuSupply
@@ -40,8 +41,7 @@ class Pods(NamedTuple):
     time_s: float = np.inf
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Load:
+class Load(Struct, frozen=True, kw_only=True):
     """The load that arrives. By default it is today's, at the daily peak.
 
     Attributes

@@ -5,10 +5,12 @@ the victim then depends most fails too. Of a sweep, only such failures are repea
 """
 
 from collections.abc import Callable, Collection, Iterable, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import cache, cached_property, partial
 from math import inf
 from typing import NamedTuple
+
+from msgspec import Struct
 
 from gxsim.analysis.base.fix_table import Effort, Fix, Measure
 from gxsim.analysis.base.result import tables_by_name
@@ -52,8 +54,7 @@ class EventOutcome(NamedTuple):
     verdict: Verdict
 
 
-@dataclass(frozen=True, slots=True)
-class AskedEvent:
+class AskedEvent(Struct, frozen=True):
     """The failure, drain or Scenario that the user has asked about.
 
     Attributes

@@ -2,8 +2,10 @@
 
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from math import inf
+
+from msgspec import Struct, field
 
 from gxsim.analysis.base.change import Change
 from gxsim.analysis.base.fix_table import Effort, Fix, Label, Measure, MeasuredFinding
@@ -32,8 +34,7 @@ from gxsim.util.units import approximate_duration, counted, listed
 MAX_NAMES = 3
 
 
-@dataclass(eq=False)
-class Attempt:
+class Attempt(Struct, eq=False):
     """A *candidate* for *findings*, with the copies of *nodes* and the limits of *quotas* that it needs.
 
     It is made for the first finding. Once it has passed, *measured* holds what it does to each of them.

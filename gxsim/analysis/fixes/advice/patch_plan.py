@@ -5,9 +5,11 @@ until replication is configured, its Service would send clients to an empty data
 """
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import cached_property, partial
 from typing import NamedTuple
+
+from msgspec import Struct
 
 from gxsim.analysis.base.change import WITH
 from gxsim.analysis.base.fix_locations import find_fix_location
@@ -273,8 +275,7 @@ class _PatchWriter:
                 yield PlannedSetting(known, fix, patch, values, find_fix_location(self._case, known.defined_with))
 
 
-@dataclass(frozen=True, slots=True)
-class WrittenFixes:
+class WrittenFixes(Struct, frozen=True):
     """The content of the files with fixes.
 
     Attributes

@@ -1,11 +1,12 @@
 """Edit objects with a Python function. It runs once, and its results are kept, so that they can be applied again."""
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import partial
 from typing import Any
 
 import msgspec
+from msgspec import Struct
 
 from gxsim.analysis.fixes.edits.change_outcomes import judge_edit
 from gxsim.analysis.fixes.edits.documents import with_changes
@@ -25,8 +26,7 @@ EDIT = "edit"
 EditFunction = Callable[[dict[str, Any]], object]
 
 
-@dataclass(frozen=True, slots=True)
-class EditedObjects:
+class EditedObjects(Struct, frozen=True):
     """The new ``manifests`` of those objects that a function has changed. ``names`` is what the user selected."""
 
     names: str

@@ -5,6 +5,8 @@ from dataclasses import dataclass
 from math import inf
 from typing import TYPE_CHECKING
 
+from msgspec import Struct
+
 from gxsim.analysis.fit.placement.place import Placed
 from gxsim.simulation.dependencies.graph import SERVICE, Vertex
 from gxsim.simulation.results.node_pools import NewNodeRow, PoolRefusalRow
@@ -58,8 +60,7 @@ class NodeRemoval:
     turns: Sequence[NodeUpgrade]
 
 
-@dataclass(frozen=True, slots=True)
-class NodeDrift:
+class NodeDrift(Struct, frozen=True):
     """The outcomes for the drifted ``nodes`` of ``state``. Their column ``loses`` is still empty."""
 
     state: ClusterState

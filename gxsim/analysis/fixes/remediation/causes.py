@@ -1,8 +1,9 @@
 """The causes for which ``propose_fix`` names a fix, and how to find the cause of an outage after a failure."""
 
 from collections.abc import Collection, Iterable, Sequence
-from dataclasses import dataclass
 from typing import TYPE_CHECKING, NamedTuple
+
+from msgspec import Struct
 
 from gxsim.analysis.base.runs.failures import Failure, FailureKind
 from gxsim.analysis.base.runs.parallel import Nodes
@@ -143,8 +144,7 @@ class Preempted(NamedTuple):
     new_nodes: tuple[str, ...] = ()
 
 
-@dataclass(frozen=True)
-class NodeOutOfMemory:
+class NodeOutOfMemory(Struct, frozen=True):
     """Rescheduled pods use more memory than their new node has."""
 
 

@@ -4,6 +4,8 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, fields, replace
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from msgspec import Struct
+
 from gxsim.analysis.base.fix_locations import FixLocation, find_fix_location
 from gxsim.analysis.base.fix_table import Fix, list_measured_objects
 from gxsim.analysis.base.patch import Patch
@@ -225,8 +227,7 @@ class PatchPlan:
         return bool(self.patches) or any(setting.manifest for setting in self.settings)
 
 
-@dataclass(frozen=True, slots=True)
-class OwnerPlan:
+class OwnerPlan(Struct, frozen=True):
     """The part of a plan that is made at one ``location``, or else in one namespace.
 
     ``plan`` has only its steps and decisions. ``first`` is the most important of them, and has the ``rating``. A part

@@ -2,10 +2,11 @@
 
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
 from ipaddress import ip_network
 from itertools import product
 from typing import Any, NamedTuple
+
+from msgspec import Struct
 
 from gxsim.analysis.inputs.connectivity.open_ports import ConnectionEvaluator, ExposedPort, is_proxied
 from gxsim.analysis.inputs.connectivity.peers import ConnectionPeer
@@ -93,8 +94,7 @@ class _Attempt(NamedTuple):
     ports: PortSet
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class ConnectionResult:
+class ConnectionResult(Struct, frozen=True, kw_only=True):
     """The *verdict* on a connection to the ports *asked* of *target* (None for any), and *why*.
 
     *ports* are all open ports. *at_pods* are the pod ports that the asked ports lead to. *entrances* admit an external

@@ -1,9 +1,9 @@
 """Record what an answer did with which objects, and match that against the gaps in the input and the simulation."""
 
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass
 
 import numpy as np
+from msgspec import Struct
 
 from gxsim.analysis.inputs.gaps.external_controllers import changed_workloads
 from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owners
@@ -19,8 +19,7 @@ EVICTED = "EvictionByEvictionAPI"
 MIN_QUORUM_MEMBERS = 3  # with fewer, a quorum would tolerate no failure
 
 
-@dataclass(frozen=True, slots=True)
-class Touch:
+class Touch(Struct, frozen=True):
     """Records that an answer applied *actions* to *objects*. None stands for all objects, or all of *namespace*."""
 
     actions: Action

@@ -2,7 +2,8 @@
 
 import re
 from collections.abc import Container, Iterator
-from dataclasses import dataclass
+
+from msgspec import Struct
 
 from gxsim.kube.apiserver.default_values import DEFAULT_NAMESPACE
 from gxsim.kube.state import ClusterState
@@ -36,8 +37,7 @@ RELEASE_LABELS = (
 )
 
 
-@dataclass(frozen=True, slots=True)
-class UnseenWorkload:
+class UnseenWorkload(Struct, frozen=True):
     """An object whose pods are not simulated, for a *reason*.
 
     Its pods would run in *namespace*, which is empty if that is unknown. *source* is its file and line. *problem* says

@@ -6,7 +6,7 @@ pkg/controller/clusterroleaggregation/clusterroleaggregation_controller.go.
 
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import cache, cached_property
 
 from msgspec import Struct
@@ -107,8 +107,7 @@ class Grant(Struct, frozen=True):
         return _is_in_scope(self.binding, request) and self.rule.allows(request)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class AuthorizationDecision:
+class AuthorizationDecision(Struct, frozen=True, kw_only=True):
     """The authorizer's answer to one request.
 
     ``grants`` allow it, one per binding; system:masters needs none. A denial is uncertain if the input may lack objects

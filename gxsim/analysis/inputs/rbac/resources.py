@@ -1,8 +1,9 @@
 """The resources and verbs that a request can name: built-in ones, and those that the input defines or mentions."""
 
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass
 from functools import cache
+
+from msgspec import Struct
 
 from gxsim.kube.apiserver.kinds import KINDS
 from gxsim.kube.decode.structs import Fields, decode_struct
@@ -57,8 +58,7 @@ _SUBRESOURCES = {"pods": ("ephemeralcontainers", "resize", "binding"), "nodes": 
 _COMMON_SUBRESOURCES = ("status", "scale", "finalizers")
 
 
-@dataclass(frozen=True, slots=True)
-class ApiResource:
+class ApiResource(Struct, frozen=True):
     """An API resource with its alternative *names*. ``is_served`` is False if only RBAC rules mention it."""
 
     plural: str

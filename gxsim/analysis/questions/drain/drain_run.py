@@ -2,11 +2,11 @@
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
 from functools import partial
 from typing import NamedTuple
 
 import numpy as np
+from msgspec import Struct
 
 from gxsim.analysis.base.runs.parallel import map_failures
 from gxsim.analysis.base.runs.runner import CompletedRun, RunSpec, SimulationStart, simulate_failures
@@ -42,8 +42,7 @@ PAUSE_S = 1.0  # between the end of one drain and the start of the next
 SCALING_S = 300.0  # time allowed for the extra replicas of a fix to become Ready
 
 
-@dataclass(frozen=True, slots=True)
-class DrainSequence:
+class DrainSequence(Struct, frozen=True):
     """A simulated sequence of drains: the start and end time of each, and the run that contains them all.
 
     An end time is None if that drain times out.

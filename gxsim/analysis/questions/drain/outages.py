@@ -2,10 +2,10 @@
 
 import math
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
 from typing import Annotated, Any
 
 import numpy as np
+from msgspec import Struct, field
 
 from gxsim.analysis.questions.drain.blockers import (
     HOST_PATH,
@@ -171,8 +171,7 @@ def find_missing_safeguards(health: Health) -> dict[str, tuple[str, ...]]:
     return missing
 
 
-@dataclass(frozen=True, slots=True)
-class AffectedPods:
+class AffectedPods(Struct, frozen=True):
     """Links from a plan's pods to their workloads and Services. All names are ``namespace/name``."""
 
     workloads: Mapping[str, str] = field(default_factory=dict)  # by pod

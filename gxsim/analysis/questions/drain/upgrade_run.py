@@ -10,10 +10,10 @@ managed pool are drained with their provider's timeout.
 import math
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import Any
 
-from msgspec import structs
+from msgspec import Struct, structs
 
 from gxsim.analysis.base.runs.runner import CompletedRun, RunSpec, SimulationStart, create_simulation
 from gxsim.analysis.base.runs.tables import RunTables
@@ -58,8 +58,7 @@ from gxsim.util.progress import SIMULATE, step
 from gxsim.util.rng import Streams
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class UpgradeOrder:
+class UpgradeOrder(Struct, frozen=True, kw_only=True):
     """The order of an upgrade, as node indices.
 
     ``batches`` are upgraded one after another, and ``skipped`` nodes are not Ready. ``replacements`` maps each replaced
@@ -124,8 +123,7 @@ KEEP_VOLUME = "move the data first, or reboot in place without --surge"
 SPEED_UP = "let the PDB allow more evictions at a time, or make the pods start faster"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class UpgradeRun:
+class UpgradeRun(Struct, frozen=True, kw_only=True):
     """One simulated upgrade, with the pods that blocked its drains."""
 
     turns: list[NodeUpgrade]

@@ -7,10 +7,11 @@ the seed alone, so two clusters get the same requests.
 import math
 from collections import defaultdict
 from collections.abc import Collection, Iterator
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import cached_property
 
 import numpy as np
+from msgspec import Struct
 
 from gxsim.analysis.base.runs.runner import RunSpec, SimulationStart, node_stop_fault, simulate_failures
 from gxsim.analysis.fit.utilisation.meter import LoadMeter, find_ready_pods
@@ -44,8 +45,7 @@ SATURATION_DIGITS = 3  # assumed: a smaller difference between two node failures
 FAILOVER_S = 120.0  # assumed: by then a failed node is NotReady, and standbys are promoted
 
 
-@dataclass(frozen=True, slots=True)
-class SteadyRun:
+class SteadyRun(Struct, frozen=True):
     """The simulated ``traffic``, and the rows of its table ``paths`` for the time in which the cluster is at rest."""
 
     traffic: Traffic

@@ -3,10 +3,11 @@
 import math
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import cached_property
 
 import numpy as np
+from msgspec import Struct
 
 from gxsim.analysis.fixes.edits.load import LoadScope, resolve_load_scope
 from gxsim.commands.capacity.forecast.rates import MAX_MONTHLY_FACTOR, GrowthRate
@@ -24,8 +25,7 @@ FASTER_RATIO = 1.25  # assumed: times the growth of the total, beyond which a wo
 PlannedPercent = Callable[[str], float]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class MeasuredRate:
+class MeasuredRate(Struct, frozen=True, kw_only=True):
     """The growth of the load on ``name`` in percent a month, as ``history_days`` show it.
 
     ``name`` is a namespace, a workload, or empty for the cluster. ``percent`` is 0 unless the growth stands out from
@@ -50,8 +50,7 @@ class MeasuredRate:
         )
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class UnplannedGrowth:
+class UnplannedGrowth(Struct, frozen=True, kw_only=True):
     """A ``measured`` rate that is higher than the ``planned_percent`` a month."""
 
     measured: MeasuredRate

@@ -1,7 +1,9 @@
 """Choose the advice of ``headroom``, and try it by asking the same question about the changed cluster."""
 
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
+
+from msgspec import Struct
 
 from gxsim.analysis.base.change import Change
 from gxsim.analysis.base.fix_table import Fix, Label, Measure
@@ -50,8 +52,7 @@ lazy from gxsim.commands.capacity.headroom.load_findings import build_load_findi
 MAX_NAMES = 3
 
 
-@dataclass(frozen=True)
-class HeadroomQuestion:
+class HeadroomQuestion(Struct, frozen=True):
     """The question of ``headroom`` about *case*, which is *placed* after any growth.
 
     *ask* gives the whole answer for another Case, and *place* only places it. If it *buys*, the user has offered nodes.

@@ -3,12 +3,12 @@
 import math
 from collections import defaultdict
 from collections.abc import Hashable, Mapping, Sequence
-from dataclasses import dataclass
 from fractions import Fraction
 from functools import cache, cached_property
 from typing import NamedTuple
 
 import numpy as np
+from msgspec import Struct
 from numpy.typing import NDArray
 
 from gxsim.analysis.base.runs.failures import fail_nodes
@@ -76,8 +76,7 @@ class LimitLevels(NamedTuple):
     levels: Sequence[Level]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Fullness:
+class Fullness(Struct, frozen=True, kw_only=True):
     """The ``limits`` that load fills, fullest first, and what pods reserve of ``quotas`` and ``pools``.
 
     ``omitted`` counts the other limits in use, and ``omitted_overloads`` those that are overloaded. ``stopped_paths``

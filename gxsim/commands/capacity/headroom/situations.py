@@ -4,7 +4,9 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
+import msgspec
 import numpy as np
+from msgspec import Struct
 
 from gxsim.analysis.base.runs.parallel import Nodes, map_failures
 from gxsim.analysis.capacity.copies.free_capacity import (
@@ -46,22 +48,21 @@ class Situation:
     by_quota: Capacity | None = None
 
 
-@dataclass(slots=True)
-class WorstCase:
+class WorstCase(Struct):
     """The lowest capacity by one measure over all situations of one kind, such as all N-1 failures.
 
     ``pending`` and ``max_fits`` are maxima over the ``checked`` situations. ``is_unknown`` is True if a result depends
     on an unknown disk size.
     """
 
-    capacity: Capacity = field(
+    capacity: Capacity = msgspec.field(
         default_factory=lambda: Capacity(fits=-1, by_node=np.zeros(0, np.int64), codes=np.zeros(0, np.int64))
     )
     failed_nodes: tuple[int, ...] = ()
     pending: int = 0
     movable_pending: int = 0
     stranding_nodes: Nodes = ()  # the failure that leaves the most movable pods Pending
-    unplaced: dict[Nodes, Counter[str]] = field(default_factory=dict)  # for each failure that leaves any
+    unplaced: dict[Nodes, Counter[str]] = msgspec.field(default_factory=dict)  # for each failure that leaves any
     checked: int = 0
     max_fits: int = 0
     is_unknown: bool = False

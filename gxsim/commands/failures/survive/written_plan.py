@@ -1,8 +1,10 @@
 """Write the patches at the source, and ask ``survive`` again about exactly those, and about the whole plan."""
 
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import partial
+
+from msgspec import Struct
 
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.failures.targets import quorum_warnings
@@ -40,8 +42,7 @@ MAX_ROUNDS = 3  # each can only add the failures that the last one left unsimula
 JITTER_S = 10.0  # the default period of a probe, by which a replacement pod may become Ready later
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class WrittenPlan:
+class WrittenPlan(Struct, frozen=True, kw_only=True):
     """The plan that ``survive --out`` writes.
 
     Attributes

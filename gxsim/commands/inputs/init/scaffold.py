@@ -1,17 +1,16 @@
 """Choose the node, Services and workloads that the starter files of ``gxsim init`` refer to."""
 
 from collections import Counter, defaultdict
-from dataclasses import dataclass
 
 import numpy as np
+from msgspec import Struct
 
 from gxsim.kube.state import PENDING, ClusterState, pod_workload_key
 from gxsim.model.k8s.node import Node
 from gxsim.util.units import counted, listed
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class ScaffoldTargets:
+class ScaffoldTargets(Struct, frozen=True, kw_only=True):
     """The ``node`` to fail, with the ``reason`` as a sentence, and object names as ``namespace/name``.
 
     ``services`` have a ready endpoint, and those that depend most on the node come first. ``workloads`` have pods, and

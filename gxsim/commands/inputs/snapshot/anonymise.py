@@ -6,11 +6,11 @@ actions in ``values`` mark the private words in those fields, and ``replacement`
 
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from functools import cache
 from typing import Any
 
-from msgspec import convert
+from msgspec import Struct, convert, field
 from msgspec.json import decode, encode
 
 from gxsim.analysis.inputs.rbac.privileges import SYSTEM_ADMIN_PREFIXES, SYSTEM_NAME_PREFIXES
@@ -332,8 +332,7 @@ def _apply_action(value: Any, action: str, context: Context) -> Any:
     return {key: child for key, child in kept.items() if child is not None}
 
 
-@dataclass(slots=True)
-class RevisionMarker:
+class RevisionMarker(Struct):
     """Keeps pod templates distinct that would become equal once fields are dropped, as after a rollout."""
 
     specs: dict[bytes, dict[bytes, int]] = field(default_factory=dict)

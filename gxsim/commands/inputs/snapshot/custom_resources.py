@@ -6,9 +6,10 @@ All other fields are dropped, because custom resources may hold passwords.
 import json
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
 from functools import cache
 from typing import Any
+
+from msgspec import Struct
 
 from gxsim.kube.apiserver.merge import LAST_APPLIED
 from gxsim.loader.files.live_objects import is_live_object
@@ -89,8 +90,7 @@ AMOUNT = re.compile(r"-1|\d{1,6}([kMGT]B)?|\d{1,6}(\.\d{1,3})?(k|[MGTP]|[KMGTP]i
 _RELEASE_METADATA = dict.fromkeys(("name", "namespace", "uid", "resourceVersion", "creationTimestamp"))
 
 
-@dataclass(frozen=True, slots=True)
-class SavedResources:
+class SavedResources(Struct, frozen=True):
     """The fields of custom resources that a snapshot keeps, by ``Kind.group``.
 
     ``paths`` are the dotted paths of the fields. If a kind is in ``names``, only the objects of those names are read.
@@ -216,8 +216,7 @@ def _resource_overrides(profiles: Iterable[OperatorProfile]) -> Iterator[Overrid
 # ---- anonymised snapshots
 
 
-@dataclass(frozen=True, slots=True)
-class ProfileWords:
+class ProfileWords(Struct, frozen=True):
     """The words by which profiles recognise pods, PDBs, volumes and settings. Anonymising keeps them.
 
     Attributes

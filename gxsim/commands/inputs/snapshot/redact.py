@@ -9,9 +9,10 @@ with it.
 import json
 import re
 from collections.abc import Sequence
-from dataclasses import dataclass
 from functools import cache, partial
 from typing import Any
+
+from msgspec import Struct
 
 from gxsim.commands.inputs.snapshot.harmless_text import reduce_text
 from gxsim.commands.inputs.snapshot.vocabulary import Vocabulary, build_vocabulary, is_read_annotation
@@ -26,8 +27,7 @@ _DRIVER_SETTINGS = ("volumeAttributes", "parameters", "options")  # of a CSI vol
 _URL_FIELD = re.compile(r"(?i).*url|repository")
 
 
-@dataclass(frozen=True, slots=True)
-class Redacted:
+class Redacted(Struct, frozen=True):
     """Objects without credentials, and the number of values that were changed."""
 
     objects: list[Object]

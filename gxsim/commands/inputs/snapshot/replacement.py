@@ -8,12 +8,13 @@ known.
 
 import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
 from functools import cache
 from ipaddress import ip_address
 from itertools import count, product
 from string import ascii_lowercase, digits
 from typing import Any
+
+from msgspec import Struct, field
 
 from gxsim.analysis.failures.targets.applications import CONTROL_PLANE_PODS
 from gxsim.commands.inputs.snapshot.public_words import IN_NAMES, NAMES
@@ -30,8 +31,7 @@ NUMBERED = re.compile(r"(.+)-(\d{1,3})")  # a name with an ordinal, as in a Stat
 DATA, BACKUP = "-data", "-backup"  # suffixes for the pseudonyms of words by which gxsim recognises data and backups
 
 
-@dataclass(frozen=True, slots=True)
-class NameMarker:
+class NameMarker(Struct, frozen=True):
     """Marks the private words in names.
 
     Ordinals are kept for pods of ``stateful_sets`` and for those in ``members``. The ``static_pods`` of the control

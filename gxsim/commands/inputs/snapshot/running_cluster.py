@@ -10,6 +10,7 @@ from difflib import get_close_matches
 from typing import Any
 
 import msgspec
+from msgspec import Struct
 
 from gxsim.commands.inputs.snapshot.custom_resources import (
     GATEWAY_FIELDS,
@@ -59,8 +60,7 @@ _BY_NAME = {kind.name: kind for kind in EXPORTED_KINDS}
 _NAMESPACES, _NODES, _CSI_NODES, _PODS = (_BY_NAME[name] for name in ("Namespace", "Node", "CSINode", "Pod"))
 
 
-@dataclass(frozen=True, slots=True)
-class _Listing:
+class _Listing(Struct, frozen=True):
     """The objects of one kind, or the reason why it was *skipped*."""
 
     objects: Sequence[Object] = ()

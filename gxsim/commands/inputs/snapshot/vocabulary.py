@@ -6,9 +6,10 @@ takes an amount, a switch, an address or a file name. One that takes free text m
 
 import re
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
 from functools import cache
 from typing import Any
+
+from msgspec import Struct
 
 from gxsim.commands.inputs.snapshot import public_words as public
 from gxsim.commands.inputs.snapshot.values import ANNOTATIONS, FLAGS, PARAMETERS
@@ -54,8 +55,7 @@ _READ_ANNOTATION_PREFIXES = ("gxsim/", APP_ARMOR, SECCOMP, INJECT_ANNOTATION_PRE
 _NAMING_FIELDS = frozenset({"name", "namespace", "serviceName", "subdomain", "image", "mountPath", "subPath", "key"})
 
 
-@dataclass(frozen=True, slots=True, eq=False)
-class Vocabulary:
+class Vocabulary(Struct, frozen=True, eq=False):
     """Public ``words``, the ``settings`` whose text is read, and the top ``directories`` that paths start with."""
 
     words: frozenset[str]

@@ -2,8 +2,10 @@
 
 import re
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import NamedTuple
+
+from msgspec import Struct
 
 from gxsim.commands.studies.audit.claims_file import DocumentedClaim
 from gxsim.commands.studies.audit.measure import MeasureSpec, Range
@@ -42,8 +44,7 @@ class MeasureCall(NamedTuple):
         return f"{self.name}({', '.join(self.arguments)})" if self.arguments else self.name
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Assertion:
+class Assertion(Struct, frozen=True, kw_only=True):
     """One stated value, and the *call* that computes the actual one. *call* is None if the claim has no measure.
 
     *bound* says how closely the two must agree. *label* is the path of keys and words within the claim's value, and

@@ -4,6 +4,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+from msgspec import Struct
+
 from gxsim.errors import ErrorCollector, ScenarioError
 from gxsim.loader.files.fields import suggest_name
 from gxsim.loader.files.reader import read_documents
@@ -16,8 +18,7 @@ _FIELDS = ("id", "section", "value", "unit", "says", "derive", "measure", "scena
 NO_RECORD = "none"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class RecordOptions:
+class RecordOptions(Struct, frozen=True, kw_only=True):
     """The ``record`` field of a claim: whether the record *applies* to it, or *only* to some keys, and its *source*.
 
     *scenario* is the file of an incident to measure in, and *measure* replaces the claim's measure. *as_given* means

@@ -4,11 +4,11 @@ import json
 import math
 import warnings
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
 from itertools import combinations, cycle, islice, product
 from typing import Any, NamedTuple
 
 import numpy as np
+from msgspec import Struct
 from numpy.typing import NDArray
 from SALib.analyze import morris, sobol
 from SALib.sample import morris as morris_sample
@@ -34,8 +34,7 @@ class Sensitivity(NamedTuple):
     total_error_percent: float | None = None
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Design:
+class Design(Struct, frozen=True, kw_only=True):
     """The ``points`` of a study, each with a value for every axis.
 
     ``shares`` is SALib's sample of the unit cube, with the shape (blocks, rows, axes). A block is a Morris trajectory

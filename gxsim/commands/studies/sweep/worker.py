@@ -10,6 +10,8 @@ from collections.abc import Hashable, Iterator, Mapping, Sequence
 from dataclasses import astuple, dataclass, field, replace
 from typing import Any, NamedTuple
 
+from msgspec import Struct
+
 from gxsim.analysis.base.runs.runner import SimulationStart
 from gxsim.analysis.inputs.case import complete_case
 from gxsim.analysis.inputs.input_summary import InputSummary
@@ -82,8 +84,7 @@ class PointLoader:
         return replace(case, draw_keys=self.draw_keys)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class StudyPayload:
+class StudyPayload(Struct, frozen=True, kw_only=True):
     """Everything that is sent to a worker once. ``known`` holds the notes that the baseline already has."""
 
     loader: PointLoader

@@ -9,7 +9,8 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Annotated
 
-from msgspec import structs
+import msgspec
+from msgspec import Struct, structs
 
 from gxsim.analysis.base.fix_table import Fix, FixRow, Label, tabulate_fixes
 from gxsim.analysis.base.result import CommandResult
@@ -376,8 +377,7 @@ def _input_notes(answer: CanIResult, permissions: Permissions) -> Iterator[Note]
         )
 
 
-@dataclass(slots=True)
-class ArgumentResolver:
+class ArgumentResolver(Struct):
     """Resolves arguments against a cluster. ``notes`` collects the assumptions made in interpreting them.
 
     They are written as for kubectl. Source: Complete and resourceFor in k8s.io/kubectl pkg/cmd/auth/cani.go.
@@ -386,7 +386,7 @@ class ArgumentResolver:
     cluster: Cluster
     permissions: Permissions
     workloads: Mapping[RbacSubject, Sequence[ObjectTarget]]
-    notes: list[Note] = field(default_factory=list)
+    notes: list[Note] = msgspec.field(default_factory=list)
 
     def request(self, verb: str, text: str, subresource: str | None, namespace: str) -> tuple[AccessRequest, bool]:
         """Build the request for *verb* on *text*, a URL or ``RESOURCE[/NAME]``, and say whether it is namespaced.

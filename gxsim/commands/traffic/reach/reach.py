@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Annotated
 
 import numpy as np
+from msgspec import Struct
 from numpy.typing import NDArray
 
 from gxsim.analysis.base.fix_table import FixRow, tabulate_fixes
@@ -110,8 +111,7 @@ class RulingRow(Row, frozen=True):
 RULINGS = TableSchema.of(RulingRow, "rulings", given_by=("gxsim reach --from A --to B",))
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class ReachMatrix:
+class ReachMatrix(Struct, frozen=True, kw_only=True):
     """The open ports, among those asked for, of every pair of *sources* and *targets*."""
 
     sources: Sequence[ConnectionPeer]

@@ -6,10 +6,11 @@ their month.
 
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from fractions import Fraction
 
 import numpy as np
+from msgspec import Struct
 
 from gxsim.analysis.base.change import Change
 from gxsim.analysis.capacity.changes import change_input
@@ -42,8 +43,7 @@ from gxsim.util.units import Quantity
 WithheldPods = Mapping[DatedChange, Sequence[NewPod]]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class LaunchedCase:
+class LaunchedCase(Struct, frozen=True, kw_only=True):
     """The ``case`` with all dated manifests, the ``launches`` by the workloads that they add, and ``notes`` on them."""
 
     case: Case
@@ -141,8 +141,7 @@ def _list_workloads(cluster: Cluster) -> set[str]:
     return {*(workload.key for workload in cluster.workloads), *bare_pods}
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class PreparedEvents:
+class PreparedEvents(Struct, frozen=True, kw_only=True):
     """The dated ``changes``, with the ``pods`` of each launch and the ``nodes`` of each delivery."""
 
     changes: Sequence[DatedChange]

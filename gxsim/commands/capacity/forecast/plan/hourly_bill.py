@@ -9,10 +9,10 @@ import math
 from bisect import bisect_left
 from collections import Counter, defaultdict
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
 from typing import NamedTuple
 
 import numpy as np
+from msgspec import Struct
 from numpy.typing import NDArray
 
 from gxsim.analysis.fit.displaced_pods import belongs_to_node
@@ -130,8 +130,7 @@ class _ReplicaCurve:
         return replicas
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class HourlyBill:
+class HourlyBill(Struct, frozen=True, kw_only=True):
     """The nodes that a pool runs in the quietest hour of a week and on average, and what they cost.
 
     ``cost_per_month`` is None if a price is unknown. Unless the bill ``follows_usage``, the pool has a constant size.

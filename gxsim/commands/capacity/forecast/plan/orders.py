@@ -6,9 +6,11 @@ may have to be ordered within it.
 
 import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from datetime import date, timedelta
 from typing import NamedTuple
+
+from msgspec import Struct, field
 
 from gxsim.analysis.base.arguments import parse_days
 from gxsim.commands.capacity.forecast.dates import add_months, first_day_of
@@ -31,8 +33,7 @@ class LeadTime(NamedTuple):
         return add_months(day, -self.months) - timedelta(self.days)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class OrderTerms:
+class OrderTerms(Struct, frozen=True, kw_only=True):
     """The ``lead_times`` and purchase ``prices`` of new nodes by pool, where "" stands for all other pools.
 
     ``start`` is the first day of the plan. It may be None if there is no lead time. ``origin`` is the date of the

@@ -8,6 +8,8 @@ from dataclasses import dataclass, replace
 from enum import Enum, auto
 from statistics import fmean
 
+from msgspec import Struct
+
 from gxsim.commands.capacity.forecast.dates import first_day_of
 from gxsim.commands.capacity.forecast.plan.steps import CapacityPlan, Cause, OffPeak, PlanStep, PoolMonth, StepKind
 from gxsim.commands.capacity.forecast.timeline import DemandPeak, DemandTimeline
@@ -166,8 +168,7 @@ def _list_added_bills(plan: CapacityPlan) -> tuple[float, ...] | None:
     return tuple(bills)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class BillPeriod:
+class BillPeriod(Struct, frozen=True, kw_only=True):
     """The nodes of ``pool`` from the month ``first`` to ``last``, and their total ``cost``, or None if it is unknown.
 
     The floor and the mean are None if the pool is billed at its peak.

@@ -2,8 +2,10 @@
 
 import math
 from collections.abc import Callable, Hashable, Iterable, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from typing import NamedTuple
+
+from msgspec import Struct, field
 
 from gxsim.analysis.failures.targets.environments import Purpose, classify_name
 from gxsim.report.common.block import Block, Foot
@@ -22,8 +24,7 @@ class DatedBlock(NamedTuple):
     namespace: str = ""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
-class Section:
+class Section(Struct, frozen=True, kw_only=True, eq=False):
     """The parts of an ``Answer`` about one subject.
 
     Beside a plan, the ``headline`` joins that of the plan if it ``has_finding``, and is in the foot if all ``holds``.

@@ -6,9 +6,11 @@ to that.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import cache, cached_property
 from math import inf
+
+from msgspec import Struct
 
 from gxsim.analysis.base.runs.failures import Failure
 from gxsim.analysis.base.verdict import Verdict
@@ -65,8 +67,7 @@ IMPACT_RULES = (*RULE_FAILURES, ANY_FAILURE_RULE, DATA_LOSS, "overload")
 BATCH_GROWTH = 4  # The first run often shows all there is to know. Larger batches keep the workers busy.
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class SuiteReview:
+class SuiteReview(Struct, frozen=True, kw_only=True):
     """All ``findings`` on a change once the suite is applied, and the ``rows`` of the table ``expected``.
 
     ``allowed_downtime`` names the objects that the rollout takes down within their target.

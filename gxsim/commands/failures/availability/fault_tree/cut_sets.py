@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from itertools import combinations, islice
 
 import numpy as np
+from msgspec import Struct
 
 from gxsim.commands.failures.availability.fault_tree.diagram import DecisionDiagram
 from gxsim.commands.failures.availability.fault_tree.system import TRUE
@@ -29,8 +30,7 @@ class CutSet:
     unavailability: float
 
 
-@dataclass(frozen=True)
-class CutSets:
+class CutSets(Struct, frozen=True):
     """The unavailability of each minimal cut set, keyed by its parts. Complete for sets of up to *order* parts.
 
     *order* is lower than requested if the next order has too many candidates. A subject that is down while all parts

@@ -3,12 +3,13 @@
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, replace
 from functools import cached_property, partial
 from itertools import pairwise
 from typing import NamedTuple
 
 import numpy as np
+from msgspec import Struct, field
 from numpy.typing import NDArray
 from oxidd.bcdd import BCDDFunction, BCDDManager
 from oxidd.util import DDMemoryError
@@ -284,8 +285,7 @@ def _rarest_parts(system: FaultTree, roots: Sequence[int]) -> dict[int, tuple[in
     return rarest
 
 
-@dataclass(frozen=True)
-class BinaryDiagram:
+class BinaryDiagram(Struct, frozen=True):
     """A BDD as arrays. Each node tests the bit *level* and leads to *low* or *high*. Nodes 0 and 1 are FALSE and TRUE.
 
     No edge is complemented, so a small probability is never computed as one minus a large one. The node numbering
@@ -330,8 +330,7 @@ class _TooManyNodes(Exception):
     pass
 
 
-@dataclass
-class _BddBuilder:
+class _BddBuilder(Struct):
     """Builds the BDDs of the gates of *formula* in *manager*. Raises _TooManyNodes beyond the node limit."""
 
     manager: BCDDManager

@@ -5,11 +5,12 @@ is therefore one state per part, and its true probability is a product. More nin
 """
 
 import math
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import lru_cache
 from typing import NamedTuple
 
 import numpy as np
+from msgspec import Struct
 
 from gxsim.commands.failures.availability.fault_tree.histories import (
     MAX_MATRIX_CELLS,
@@ -50,8 +51,7 @@ class FailurePhases(NamedTuple):
     holds: Flags
 
 
-@dataclass(frozen=True)
-class WeightedEstimate:
+class WeightedEstimate(Struct, frozen=True):
     """An importance sampling result: the unavailability, the half-width of its 95% interval, and sampled outages.
 
     *rates* is the frequency per second that each outage in *lengths_s* represents. Both are empty if the outages are

@@ -8,16 +8,17 @@ import math
 from bisect import bisect_right
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from itertools import pairwise
+
+from msgspec import Struct
 
 from gxsim.commands.failures.availability.fault_tree.system import FailureEffect, RepairablePart
 
 UP = 0  # no effect holds; in other states, bit i is set while the part's i-th effect holds
 
 
-@dataclass(frozen=True)
-class StateShares:
+class StateShares(Struct, frozen=True):
     """Long-run statistics of a part: the fraction of time in each state, and the transitions per second between states.
 
     *out* is the fraction of time between a failure and the end of its repair and of all effects except the aftermath.
@@ -30,8 +31,7 @@ class StateShares:
     aftermath_by_state: dict[int, float]
 
 
-@dataclass(frozen=True)
-class PartStates:
+class PartStates(Struct, frozen=True):
     """The *states* of a part, UP first, with their *shares*, and with the shares if repairs were twice as fast.
 
     *longest* lists (time, state) for each transition after a failure with the longest possible repair.

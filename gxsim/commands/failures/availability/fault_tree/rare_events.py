@@ -2,8 +2,10 @@
 
 from collections import defaultdict
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from itertools import combinations
+
+from msgspec import Struct
 
 from gxsim.commands.failures.availability.fault_tree.bounds import UnionEstimator
 from gxsim.commands.failures.availability.fault_tree.cut_sets import CutSets, Members
@@ -11,8 +13,7 @@ from gxsim.commands.failures.availability.fault_tree.exact import ExactSolution,
 from gxsim.commands.failures.availability.fault_tree.system import FaultTree
 
 
-@dataclass(frozen=True)
-class RareEventApproximation:
+class RareEventApproximation(Struct, frozen=True):
     """The minimal cut sets of a subject, and the results if no two of them ever overlap in time.
 
     The sets are exact. Each gets the highest unavailability that it has for any of the smaller gates, which is too low

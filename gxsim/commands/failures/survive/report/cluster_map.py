@@ -3,8 +3,10 @@
 import shlex
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from enum import Enum
+
+from msgspec import Struct
 
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.failures.outage.damage import (
@@ -59,8 +61,7 @@ class Level(Enum):
         return self.name.lower()
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class MapItem:
+class MapItem(Struct, frozen=True, kw_only=True):
     """A node or zone: its tile, and the panel that opens when it is selected."""
 
     id: str
@@ -74,8 +75,7 @@ class MapItem:
     command: str = ""
 
 
-@dataclass(frozen=True, slots=True)
-class Zone:
+class Zone(Struct, frozen=True):
     """The nodes of one zone, worst first. ``failure`` is that of the whole zone, if it was simulated."""
 
     title: str

@@ -6,9 +6,11 @@ This module therefore searches for an order in which each pod's actual node is a
 
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from itertools import product
 from typing import NamedTuple
+
+from msgspec import Struct
 
 from gxsim.analysis.base.runs.failures import BEGIN_S
 from gxsim.commands.studies.validate.backtest.node_changes import (
@@ -56,8 +58,7 @@ class PlacementVerdict(NamedTuple):
     best: tuple[str, ...]
 
 
-@dataclass(slots=True, eq=False)
-class _ObservedPod:
+class _ObservedPod(Struct, eq=False):
     """A new pod: its index in the second snapshot, its row in the state, and the row of its actual node.
 
     An intermediate pod that the second snapshot does not show has a negative index.

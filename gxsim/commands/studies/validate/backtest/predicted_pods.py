@@ -7,12 +7,13 @@ changes are shortened.
 
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from functools import cached_property, partial
 from itertools import pairwise
 from typing import NamedTuple
 
 import numpy as np
+from msgspec import Struct, field
 
 from gxsim.analysis.base.runs.failures import BEGIN_S
 from gxsim.analysis.base.runs.runner import SimulationStart, create_simulation
@@ -98,8 +99,7 @@ def _running_state(node: str, *, terminating: bool, ready: bool) -> PodState:
     return PodState(NOT_READY if node else IS_PENDING, node)
 
 
-@dataclass(slots=True)
-class PredictedPods:
+class PredictedPods(Struct):
     """The outcomes of all simulated runs together.
 
     Attributes:

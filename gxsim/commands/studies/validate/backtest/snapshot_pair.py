@@ -3,9 +3,11 @@
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import cached_property
 from typing import NamedTuple
+
+from msgspec import Struct
 
 from gxsim.errors import ScenarioError
 from gxsim.kube.controllers.common.names import HASH_LABEL, REVISION_LABEL
@@ -56,8 +58,7 @@ def pod_slot(state: ClusterState, owner: int, pod_key: str, node_name: str) -> P
     return PodSlot(controller.kind, controller.key, part)
 
 
-@dataclass(frozen=True, slots=True)
-class LoadedSnapshot:
+class LoadedSnapshot(Struct, frozen=True):
     """The loaded *case* of one *file*. ``owners`` has the row in *state* of each pod's controller."""
 
     file: str

@@ -6,9 +6,11 @@ Start with ``validate`` in this file. A recording is recognized by its content, 
 
 import json
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Annotated, Any
+
+from msgspec import Struct, field
 
 from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
@@ -81,8 +83,7 @@ _SUFFIXES = (".json", ".json.gz", ".jsonl", ".jsonl.gz", ".csv", ".csv.gz", ".xm
 _MAX_DISAGREEMENTS = 20  # disagreements kept per family, worst recordings first
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class FamilyAgreement:
+class FamilyAgreement(Struct, frozen=True, kw_only=True):
     """How well gxsim agrees with one family of recordings. ``worst`` lists the worst recordings' failures first."""
 
     name: str

@@ -7,6 +7,8 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from msgspec import Struct
+
 from gxsim.analysis.questions.scenario.result import Result
 from gxsim.commands.failures.run.report.node_grids import MAX_NODES, rank_nodes
 from gxsim.commands.failures.run.report.page.charts import (
@@ -50,8 +52,7 @@ Draw = Callable[..., Picture]  # result, span, what is shown
 MAX_NAMES = 2
 
 
-@dataclass(frozen=True, slots=True)
-class Panel:
+class Panel(Struct, frozen=True):
     """One picture of a chart. Its axes are ``height`` pixels high and start ``margin`` pixels from the left."""
 
     title: str

@@ -1,9 +1,9 @@
 """Pod conditions over time for the charts: counted per node, and followed per failed replica."""
 
 from collections.abc import Iterable
-from dataclasses import dataclass
 
 import numpy as np
+from msgspec import Struct
 from numpy.typing import NDArray
 
 from gxsim.kube.state import PENDING, PHASE_RUNNING, ClusterState
@@ -16,8 +16,7 @@ MAX_NODES_IN_NAME = 3
 QUANTITIES = ("pod_exists", "pod_node", "pod_phase", "pod_ready", "pod_serving")
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class NodePods:
+class NodePods(Struct, frozen=True, kw_only=True):
     """The pods of a node. ``counts`` has a row per time in ``times_s`` and a column per condition.
 
     The conditions are ANSWERING (since the start), ARRIVED (serving, created later), STARTING (not Ready yet), DEAD
@@ -98,8 +97,7 @@ def _stepped(times: NDArray, rows: NDArray, holds: NDArray) -> tuple[NDArray, ND
     return moments[order], step[order]
 
 
-@dataclass(frozen=True, slots=True)
-class Replica:
+class Replica(Struct, frozen=True):
     """A pod and its replacements. ``fates`` are their rows in the table ``pods``."""
 
     name: str

@@ -1,7 +1,6 @@
 """Declare families of recordings: how to recognize one, how to replay it, and how well it must agree."""
 
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass
 from itertools import chain
 from typing import Annotated, Any, Self, get_args
 
@@ -30,8 +29,7 @@ class ConformanceCheck(Struct, frozen=True):
 Replay = Callable[[Any], Iterable[ConformanceCheck]]
 
 
-@dataclass(frozen=True, slots=True)
-class RecordingFormat:
+class RecordingFormat(Struct, frozen=True):
     """One file format of a family of recordings.
 
     ``recognises`` tests a parsed document, ``type`` declares its fields, and ``replay`` yields the checks for a
@@ -78,8 +76,7 @@ def _is_numeric(declared: inspect.Type) -> bool:
     return isinstance(declared, inspect.IntType | inspect.FloatType)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class RecordingFamily:
+class RecordingFamily(Struct, frozen=True, kw_only=True):
     """One kind of recording, in one or more formats.
 
     ``bound`` is the minimum fraction of checks that must agree. ``alternative`` is a second way to replay the same

@@ -1,7 +1,6 @@
 """Check leader failover against recordings of real etcd, as summaries or single trials. Tolerances allow for load."""
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
 
 import numpy as np
 from msgspec import Struct
@@ -39,8 +38,7 @@ NOISE_SHARE = 0.05  # the same allowance as a KS distance
 ATTEMPT_MS, FAR_ATTEMPT_MS = 50.0, 600.0  # client timeout of a write, on loopback and over delayed links
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class SimulatedKills:
+class SimulatedKills(Struct, frozen=True, kw_only=True):
     """Simulated leader kills of one configuration: one value per trial, in milliseconds since the kill.
 
     ``terms`` is the number of terms used. ``request_timeout_ms`` is how long a member waits for a forwarded write.

@@ -8,9 +8,9 @@ Sources: "Benchmarking Hyperledger Fabric 2.5 Performance" (Hyperledger blog, 20
 
 import math
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
 from typing import Any
 
+from msgspec import Struct
 from msgspec.structs import replace
 
 from gxsim.commands.studies.validate.conformance.base.record import (
@@ -109,8 +109,7 @@ def replay(table: Sequence[Mapping[str, Any]]) -> Iterator[ConformanceCheck]:
                 yield check_row(f"row {number}", row)
 
 
-@dataclass(frozen=True, slots=True)
-class RelationValue:
+class RelationValue(Struct, frozen=True):
     """A simulated *value* with the *measured* range. It may lie outside that range by ``factor``."""
 
     name: str

@@ -156,8 +156,7 @@ SETUP = BenchmarkOverheads(
 )
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class BenchmarkTrial:
+class BenchmarkTrial(Struct, frozen=True, kw_only=True):
     """A channel and its load: the offered ``rate``, and the number of requests kept ``open``. None means no limit.
 
     The load generator sends ``burst`` transactions at a time.
@@ -321,8 +320,7 @@ def _peer_cpu_share(row: PublishedMeasurement, ledger: Ledger, costs: FittedCost
     return (endorsing_share * work.endorse_s + commit_s) / machine_s
 
 
-@dataclass(frozen=True, slots=True)
-class TrialOutcome:
+class TrialOutcome(Struct, frozen=True):
     """A throughput in transactions per second, and the mean latency."""
 
     rate: float

@@ -2,11 +2,10 @@
 
 import math
 from collections.abc import Callable, Iterator, Mapping
-from dataclasses import dataclass, field
 from typing import Literal
 
 import numpy as np
-from msgspec import Struct
+from msgspec import Struct, field
 
 from gxsim.commands.studies.validate.conformance.base.record import (
     ConformanceCheck,
@@ -55,8 +54,7 @@ CUTS: Mapping[str, Callable[[int, list[int], int], Links]] = {
 }
 
 
-@dataclass(slots=True)
-class PartitionOutcome:
+class PartitionOutcome(Struct):
     """The outcome of one partition. Times are in milliseconds since the cut; commits are those that a client sees."""
 
     new_leader_ms: float = math.nan

@@ -8,12 +8,13 @@ candidates. A second family also fits the phases of kubelets, lost watches and r
 import math
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from itertools import zip_longest
 from operator import attrgetter
 from typing import Any
 
 import numpy as np
+from msgspec import Struct, field
 
 from gxsim.commands.studies.validate.conformance.base.record import ConformanceCheck, RecordingFamily, RecordingFormat
 from gxsim.commands.studies.validate.conformance.kubernetes.failures_cluster import (
@@ -369,8 +370,7 @@ FITTED = RecordingFamily(name="failures, every phase fitted", bound=0.95, forms=
 FAMILY = RecordingFamily(name="failures", bound=0.95, forms=(_STRICT_FORM,), alternative=FITTED)
 
 
-@dataclass(slots=True)
-class PodMilestones:
+class PodMilestones(Struct):
     """The milestones of one pod, recorded or simulated."""
 
     name: str

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 
 import numpy as np
+from msgspec import Struct
 
 from gxsim.commands.studies.validate.conformance.kubernetes.failures_cluster import (
     START_S,
@@ -70,8 +71,7 @@ class FittedPhases:
     node_order: tuple[str, ...] = ()  # order in which a pass visits nodes
 
 
-@dataclass(slots=True, kw_only=True)
-class ReplayResult:
+class ReplayResult(Struct, kw_only=True):
     """The result of a finished replay."""
 
     state: ClusterState
