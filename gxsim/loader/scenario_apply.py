@@ -27,8 +27,7 @@ from gxsim.loader.objects.hpa import KIND as AUTOSCALER
 from gxsim.loader.objects.objects import PASSIVE_KINDS, POLICIES, READ_ERRORS, WORKLOADS
 from gxsim.loader.objects.precedence import as_manifest, is_live
 from gxsim.loader.scenario.kinds import attribute_errors_to
-from gxsim.model.base.assumptions import NamedAssumption
-from gxsim.model.base.notes import ASSUMED, LEFT_OUT, NOT_MODELLED, Gap, GapReason, Note
+from gxsim.model.base.notes import ASSUMED, LEFT_OUT, NOT_MODELLED, Gap, GapReason, NamedAssumption, Note
 from gxsim.model.k8s.cluster import CONFIGURING_KINDS, Cluster, Service
 from gxsim.model.k8s.devices import DEVICE_KINDS
 from gxsim.model.k8s.network_policy import CNI_TIER

@@ -12,8 +12,7 @@ from typing import NamedTuple
 
 from gxsim.kube.state.applied_objects import AppliedObjects
 from gxsim.kube.state.degradation import LINK_ACTIONS
-from gxsim.model.base.assumptions import NamedAssumption
-from gxsim.model.base.notes import ASSUMED, NOT_MODELLED, Note
+from gxsim.model.base.notes import ASSUMED, NOT_MODELLED, NamedAssumption, Note
 from gxsim.model.prometheus.labels import NAME, Labels, format_series
 from gxsim.model.prometheus.prometheus import PROMETHEUS, Prometheus, ScrapeConfig
 from gxsim.monitoring.base.exporter import NONE, Exporter, ScrapeEndpoint

@@ -4,7 +4,7 @@ import re
 from pathlib import Path
 
 import gxsim
-from gxsim.model.base.assumptions import NamedAssumption
+from gxsim.model.base.notes import NamedAssumption
 
 PACKAGE = Path(gxsim.__file__).parent
 

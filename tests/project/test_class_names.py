@@ -9,7 +9,7 @@ DEFINED_TWICE = set(
     """
     Bound Box CSIDriver CSINode CSIStorageCapacity Cause Cgroup Changes ClaimSpec
     Cluster Colocation ConfiguredLoad Container ContainerStatus Decision DemandCache DiskContents
-    Drawing EndpointAddress EndpointSlice FailureKey FieldChange FieldSetting Finding Frame Framework
+    Drawing EndpointAddress EndpointSlice FailureKey FieldChange FieldSetting Finding Frame
     Fullness Increment Kubelet LabelSelector Level Levels Link LoadBalancer Member Node NodeAffinity
     NodeCpu NodeLoad NodeSelector NodeSelectorTerm ObjectChange Observations Obstacle Origin
     OwnerReference PDBStatus Pause PeerWork Peers Plugin Pod PodAffinity PodAffinityTerm PodDisruptionBudget

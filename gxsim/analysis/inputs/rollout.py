@@ -19,8 +19,7 @@ from gxsim.analysis.inputs.rollout_notes import STALLED, describe_rollout, unset
 from gxsim.analysis.inputs.rollout_run import ManifestRollout, has_new_template
 from gxsim.kube.controllers.common.names import CONTROLLER_LABELS, REVISION_LABEL, revision_name
 from gxsim.kube.controllers.workloads.stateful_set import revision_label
-from gxsim.kube.kubelet.pod_timing import ObservedStartup, ObservedStartups
-from gxsim.kube.kubelet.start_evidence import is_start_observed
+from gxsim.kube.kubelet.pod_timing import ObservedStartup, ObservedStartups, is_start_observed
 from gxsim.kube.state import (
     NO_OWNER,
     PENDING,

@@ -10,6 +10,7 @@ from gxsim.kube.apiserver.merge import last_applied, three_way_merge
 from gxsim.kube.apiserver.schema import pointers, structs
 from gxsim.kube.apiserver.validation.updates import update_violations
 from gxsim.util.units import read_quantity
+lazy from gxsim.kube.apiserver.redaction import keep_redactions
 
 Object = dict[str, Any]
 
@@ -65,8 +66,6 @@ def apply_manifest(live: Object, manifest: Object) -> Object:
         changed = drop_type_dependent_fields(before, changed)
     after = default_fields(changed)
     if after != before:
-        from gxsim.kube.apiserver.redaction import keep_redactions  # start-up time
-
         after = keep_redactions(before, after, last_applied(before))
         after = _keep_equivalent_fields(before, after, kind, spelled=kind in BYTEWISE_REVISION_KINDS)
     return live if after == before else after

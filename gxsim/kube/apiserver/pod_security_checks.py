@@ -10,6 +10,8 @@ from typing import Any
 
 from msgspec import Struct
 
+from gxsim.util.nested_fields import field_at
+
 Object = Mapping[str, Any]
 FieldSteps = tuple[str | int, ...]
 
@@ -65,7 +67,7 @@ class FieldFix:
 
     def value_in(self, pod: Object) -> Any:
         """Return the field's value in *pod*, or None if it is not set."""
-        return _get_field(pod, self.steps)
+        return field_at(pod, *self.steps)
 
     def __str__(self) -> str:
         return f"{self.path}: {self.advice}"
@@ -97,12 +99,12 @@ class CheckedPod:
 
     def at(self, *steps: str) -> Any:
         """Return the value of the pod's field at *steps*, or None if it is not set."""
-        return _get_field(self.pod, steps)
+        return field_at(self.pod, *steps)
 
     def container_fields(self, *steps: str) -> list[FieldSetting]:
         """Return the field at *steps* for every container."""
         return [
-            FieldSetting(container.get("name") or "", ("spec", group, index, *steps), _get_field(container, steps))
+            FieldSetting(container.get("name") or "", ("spec", group, index, *steps), field_at(container, *steps))
             for group in GROUPS
             for index, container in enumerate(self.at("spec", group) or ())
         ]
@@ -135,18 +137,6 @@ class PodSecurityCheck(Struct, frozen=True):
     evaluate: Callable[[CheckedPod], CheckFailure | None]
     since: int = 0
     overrides: str = ""
-
-
-def _get_field(obj: Any, steps: FieldSteps) -> Any:
-    """Follow the keys and list indices in *steps* from *obj*, and return the value, or None if a field is unset."""
-    for step in steps:
-        if obj is None:
-            break
-        if isinstance(step, int):
-            obj = obj[step]
-        else:
-            obj = obj.get(step) if isinstance(obj, dict) else None
-    return obj
 
 
 # ---- message formatting ---------------------------------------------------------------------------------------------

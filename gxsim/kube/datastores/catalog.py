@@ -1,18 +1,22 @@
 """Identify the datastore that a pod runs, from its operator's profile or the catalogue, and whether the pod votes."""
 
-from collections.abc import Iterator
+import re
+from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from functools import lru_cache
+from itertools import takewhile
+from typing import Any
 
-from gxsim.kube.datastores.roles import find_dataless_role
-from gxsim.kube.datastores.settings import Origin, read_number, read_settings
+from gxsim.kube.datastores.settings import Origin, load_saved, read_number, read_settings
 from gxsim.model.catalogue.datastores import DATASTORES, IN_MEMORY_STORES
 from gxsim.model.catalogue.lookup import find_container_software, find_software, guess_datastore
-from gxsim.model.catalogue.software import Category, Datastore, Quorum
+from gxsim.model.catalogue.software import Category, Datastore, Quorum, Software
+from gxsim.model.catalogue.store_roles import DatalessRoles
 from gxsim.model.catalogue.store_settings import APPEND_ONLY, SNAPSHOTS
 from gxsim.model.k8s.cluster import Configurations
 from gxsim.model.k8s.operator_profile import SERVER, StoredData
 from gxsim.model.k8s.pod import Container, PodTemplate
+from gxsim.util.nested_fields import list_at, text_at
 
 UNKNOWN = Datastore(name="unknown", images=(), source="")
 SHIPPED_WITH_OTHERS = [entry for entry in DATASTORES if isinstance(entry, Datastore) and entry.shipped_with]
@@ -24,6 +28,8 @@ STATELESS = Datastore(
     source="",
     full_disk_source="containerd's log writer",
 )
+# An anonymised snapshot drops arguments, so it saves this setting for such a role: 1 if it can replicate, else 0.
+SAVED_ROLE = "datalessRole"
 
 
 def find_datastores(template: PodTemplate, *, has_volume: bool) -> Iterator[Datastore]:
@@ -159,3 +165,49 @@ def command_line(template: PodTemplate, name: str = "") -> str:
     containers = (template.manifest.get("spec") or {}).get("containers") or ()
     containers = [container for container in containers if name in ("", container.get("name"))]
     return " ".join(str(word) for c in containers for word in (*(c.get("command") or ()), *(c.get("args") or ())))
+
+
+def find_dataless_role(template: PodTemplate) -> DatalessRoles | None:
+    """Return the roles without data that pods of *template* have, or None if they may hold data."""
+    programs = [(container.name, find_container_software(container)) for container in template.containers]
+    stores = [(name, software) for name, software in programs if software and _may_hold_data(software)]
+    if len(stores) != 1 or not stores[0][1].dataless_roles:
+        return None
+    (name, software), saved = stores[0], load_saved(template)
+    manifests = list_at(template.manifest, "spec", "containers")
+    container: Mapping[str, Any] = next((manifest for manifest in manifests if text_at(manifest, "name") == name), {})
+    for roles in software.dataless_roles:
+        if saved.complete:
+            is_match = saved.values.get(SAVED_ROLE) == roles.can_replicate
+        else:
+            is_match = _has_only_roles(container, roles) or not template.labels.items().isdisjoint(roles.labels)
+        if is_match:
+            return roles
+    return None
+
+
+def _may_hold_data(software: Software) -> bool:
+    return isinstance(software, Datastore) or software.category is Category.DATASTORE or bool(software.dataless_roles)
+
+
+def _has_only_roles(container: Mapping[str, Any], roles: DatalessRoles) -> bool:
+    """Return True if *container* states its roles, and all of them are among *roles*."""
+    words = [str(word) for word in (*list_at(container, "command"), *list_at(container, "args"))]
+    if not roles.options:
+        programs = takewhile(lambda word: not word.startswith("-"), words)
+        return any(word.rpartition("/")[2] in roles.names for word in programs)
+    stated = _read_option(container, words, roles.options)
+    return bool(stated) and set(re.findall(r"[^\s,\[\]\"']+", stated)).issubset(roles.names)
+
+
+def _read_option(container: Mapping[str, Any], words: list[str], options: tuple[str, ...]) -> str:
+    """Return the value of the last flag among *options*, or else of such a variable, or ""."""
+    value = ""
+    for variable in list_at(container, "env"):
+        if text_at(variable, "name") in options:
+            value = text_at(variable, "value")
+    for word, following in zip(words, [*words[1:], ""], strict=False):
+        flag, equals, given = word.partition("=")
+        if flag.startswith("-") and flag.lstrip("-") in options:
+            value = given if equals else following
+    return value

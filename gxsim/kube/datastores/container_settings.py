@@ -11,6 +11,7 @@ from typing import Any
 from msgspec import Struct
 
 from gxsim.model.k8s.cluster import Configurations
+from gxsim.util.nested_fields import field_at, list_at, mapping_at
 
 Object = Mapping[str, Any]
 
@@ -76,7 +77,7 @@ class SettingsReader(Struct):
         """Return the settings of *container*, which belongs to the pod *spec*."""
         self._missing = []
         variables = self._variables(container, namespace)
-        words = [*_list(container.get("command")), *_list(container.get("args"))]
+        words = [*list_at(container, "command"), *list_at(container, "args")]
         command = (
             expand_shell_variables(_expand_kubelet_variables(" ".join(map(str, words)), variables), variables)
             if words
@@ -103,13 +104,13 @@ class SettingsReader(Struct):
         variables: dict[str, str] = {}
         for source in objects_in(container.get("envFrom")):
             for kind, reference in (("ConfigMap", "configMapRef"), ("Secret", "secretRef")):
-                data = self._data(kind, namespace, _object(source.get(reference)))
+                data = self._data(kind, namespace, mapping_at(source, reference))
                 variables |= {f"{source.get('prefix') or ''}{key}": value for key, value in data.items()}
         for variable in objects_in(container.get("env")):
             name, value_from = str(variable.get("name")), variable.get("valueFrom")
             if not value_from:
                 variables[name] = _expand_kubelet_variables(_text(variable.get("value")), variables)
-            elif (value := self._value_from(_object(value_from), namespace)) is not None:
+            elif (value := self._value_from(mapping_at(value_from), namespace)) is not None:
                 variables[name] = value
         return variables
 
@@ -119,17 +120,17 @@ class SettingsReader(Struct):
         ConfigMap keys, Secret keys and the field ``metadata.namespace`` are supported.
         """
         for kind, name in (("ConfigMap", "configMapKeyRef"), ("Secret", "secretKeyRef")):
-            if reference := _object(source.get(name)):
+            if reference := mapping_at(source, name):
                 return self._data(kind, namespace, reference).get(str(reference.get("key")))
-        return namespace if _object(source.get("fieldRef")).get("fieldPath") == "metadata.namespace" else None
+        return namespace if mapping_at(source, "fieldRef").get("fieldPath") == "metadata.namespace" else None
 
     def _files(self, mounts: list[Object], spec: Object, namespace: str) -> Iterator[MountedFile]:
         """Yield each ConfigMap or Secret entry that *mounts* expose."""
         for volume in objects_in(spec.get("volumes")):
             mounted = [mount for mount in mounts if mount.get("name") == volume.get("name")]
-            for source in (volume, *objects_in(_object(volume.get("projected")).get("sources"))) if mounted else ():
+            for source in (volume, *objects_in(field_at(volume, "projected", "sources"))) if mounted else ():
                 for kind, field_name in (("ConfigMap", "configMap"), ("Secret", "secret")):
-                    reference = _object(source.get(field_name))
+                    reference = mapping_at(source, field_name)
                     name = reference.get("name") or reference.get("secretName")
                     items = {
                         str(entry.get("key")): str(entry.get("path")) for entry in objects_in(reference.get("items"))
@@ -197,10 +198,10 @@ def list_secret_texts(configurations: Configurations) -> list[str]:
 def _texts(obj: Object, *, encoded: bool) -> dict[str, str]:
     """Return the text values of a ConfigMap, or of a base64-*encoded* Secret. Binary values are skipped."""
     texts = {}
-    for key, value in _object(obj.get("data")).items():
+    for key, value in mapping_at(obj, "data").items():
         with suppress(ValueError):
             texts[str(key)] = b64decode(_text(value)).decode() if encoded else _text(value)
-    return texts | {str(key): _text(value) for key, value in _object(obj.get("stringData")).items()}
+    return texts | {str(key): _text(value) for key, value in mapping_at(obj, "stringData").items()}
 
 
 def _expand_kubelet_variables(text: str, variables: Mapping[str, str]) -> str:
@@ -222,14 +223,6 @@ def expand_shell_variables(text: str, variables: Mapping[str, str]) -> str:
 def objects_in(value: Any) -> list[Object]:
     """Return the mappings in the list *value*; empty if it is not a list."""
     return [element for element in value if isinstance(element, dict)] if isinstance(value, list | tuple) else []
-
-
-def _list(value: Any) -> list[Any]:
-    return value if isinstance(value, list) else []
-
-
-def _object(value: Any) -> Object:
-    return value if isinstance(value, dict) else {}
 
 
 def _text(value: Any) -> str:

@@ -5,8 +5,7 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
-from gxsim.kube.datastores.catalog import find_datastores, identify_datastore, keeps_data
-from gxsim.kube.datastores.roles import find_dataless_role
+from gxsim.kube.datastores.catalog import find_dataless_role, find_datastores, identify_datastore, keeps_data
 from gxsim.kube.datastores.settings import read_number, read_settings
 from gxsim.model.catalogue.lookup import find_container_software, find_software
 from gxsim.model.catalogue.software import Category

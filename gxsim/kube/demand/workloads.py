@@ -14,14 +14,14 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.kube.demand.containers import assume_cpu_shares, long_running_containers, usable_cpu_milli
-from gxsim.kube.demand.load_share import Candidate, find_following_cpu
-from gxsim.kube.demand.memory_growth import MemoryGrowth
+from gxsim.kube.demand.load_share import Candidate, MemoryGrowth, find_following_cpu
 from gxsim.kube.demand.processes import ProcessLimit, find_process_limit
-from gxsim.kube.state import ClusterState
+from gxsim.kube.state import ClusterState, pod_workload_key
 from gxsim.kube.state.label_index import ServiceLookup
+from gxsim.kube.state.usage import PodUsage
 from gxsim.model.catalogue.lookup import find_software
 from gxsim.model.catalogue.software import Category, Software
-from gxsim.model.k8s.cluster import POD_REPLACING_KINDS, Cluster, Service, Workload
+from gxsim.model.k8s.cluster import POD_REPLACING_KINDS, SCALABLE_KINDS, Cluster, Service, Workload
 from gxsim.model.k8s.hpa import HorizontalPodAutoscaler
 from gxsim.model.k8s.metrics import (
     BUSY_WINDOW_S,
@@ -35,7 +35,8 @@ from gxsim.model.k8s.metrics import (
     WorkloadUsage,
 )
 from gxsim.model.k8s.pod import Container, Pod, PodTemplate
-from gxsim.model.spec.model import find_usage
+from gxsim.model.spec.model import Model, find_usage
+from gxsim.model.spec.rates import calls_by_step
 
 STANDBY_RATIO = 4.0  # assumed: a pod that uses this many times the CPU of each other replica is the only active one
 UNSHARED = (Category.DATASTORE, Category.MONITORING)  # Each replica holds data of its own, or does all of the work.
@@ -514,3 +515,58 @@ def _find_injected_containers(workload: Workload, pods: Sequence[Pod]) -> tuple[
     templates = (workload.template, (workload.live or workload).template)
     written = {container.name for template in templates for container in long_running_containers(template)}
     return tuple(container for container in long_running_containers(pods[0].template) if container.name not in written)
+
+
+def build_demand_with_requests(cluster: Cluster, model: Model, load_on_model: Cluster | None = None) -> CpuDemand:
+    """Return each workload's usage, or the CPU time of its requests at their mean rate if that is more.
+
+    The rates in *model* include the changes of load on the cluster *load_on_model*, which is by default *cluster*.
+    """
+    demand, rate = build_demand(cluster, model.usage), sum(users.rate for users in model.populations)
+    if not rate:
+        return demand
+    calls, factors = calls_by_step(model), (load_on_model or cluster).load.steps
+    keys = {workload.full_key for workload in cluster.workloads}
+    workloads = [w for w in cluster.workloads if w.kind in SCALABLE_KINDS and w.replicas and w.owner_key not in keys]
+    entries, needed_milli = {entry.workload.key: entry for entry in demand.entries}, defaultdict[str, float](float)
+    for service in cluster.services:
+        if service.key not in calls or (station := model.find_station(service.key)) is None:
+            continue
+        cpu_s = sum(count * (station.configured_cpu_s(call) or 0.0) for call, count in calls[service.key])
+        backends = [workload for workload in workloads if cpu_s and service.reaches(workload.template)]
+        for workload in backends:
+            key, share = workload.key, workload.replicas / sum(backend.replicas for backend in backends)
+            needed_milli[key] += 1000 * rate / (factors.get(service.key) or 1.0) * cpu_s * share
+            entry = entries.get(key) or build_entry_from_requests(cluster, workload, service, 0.0)
+            entries[key] = entry._replace(total_milli=max(entry.total_milli, round(needed_milli[key], 6)))
+    return replace(demand, entries=tuple(entries.values())) if needed_milli else demand
+
+
+class LoadedUsage(PodUsage):
+    """Looks up pod usage with the CPU multiplied by the load. Memory stays as measured.
+
+    Replicas that share the work split it, so those that an HPA adds bring no CPU of their own. The result is what a
+    pod needs, even above its limit. ``CpuModel`` applies the load itself, and therefore reads ``PodUsage``.
+    """
+
+    def for_workload(self, state: ClusterState, workload: str) -> Usage | None:
+        return self._with_load(state, workload, super().for_workload(state, workload))
+
+    def for_pod(self, state: ClusterState, pod: int) -> Usage | None:
+        usage = super().for_pod(state, pod)
+        return self._with_load(state, pod_workload_key(state, pod), usage) if state.cluster.load else usage
+
+    def p95_for_workload(self, state: ClusterState, workload: str) -> Usage | None:
+        return self._with_load(state, workload, super().p95_for_workload(state, workload))
+
+    def _with_load(self, state: ClusterState, workload: str, usage: Usage | None) -> Usage | None:
+        if usage is None or not state.cluster.load:
+            return usage
+        demand = get_demand(state, self._entries)
+        row = demand.rows.get(workload)
+        if row is None or demand.factors[row] == 1:
+            return usage
+        entry, factor = demand.entries[row], float(demand.factors[row])
+        if entry.shares_work and (replicas := entry.workload.replicas):
+            factor *= (state.cluster.measured.replicas.get(workload) or replicas) / replicas
+        return replace(usage, cpu_milli=round(usage.cpu_milli * factor))

@@ -2,19 +2,27 @@
 
 A pod gets its devices when it is bound. A claim frees them when its last pod has finished or is deleted. The journal
 is read only when somebody asks, so a cluster without claims does no work here.
+
+Like kube-scheduler, ``allocate`` takes the first solution of a depth-first search over the claims, their requests and
+the node's devices (Allocate in k8s.io/dynamic-resource-allocation structured/internal/stable/allocator_stable.go). It
+skips solutions that only exchange equivalent devices.
 """
 
-from collections.abc import Sequence
+from collections.abc import Container, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
+from typing import NamedTuple
 
-from gxsim.kube.devices.inventory import DeviceInventory, PodClaims, SelectedClaim
-from gxsim.kube.devices.search import allocate
+import numpy as np
+from numpy.typing import NDArray
+
+from gxsim.kube.devices.inventory import DeviceInventory, NodeDevice, PodClaims, SelectedClaim
 from gxsim.kube.state import ClusterState
-from gxsim.model.k8s.devices import Allocation, DeviceID, ResourceClaim
+from gxsim.model.k8s.devices import Allocation, Attribute, Device, DeviceID, ResourceClaim
 from gxsim.model.k8s.fit_error import Constraint
 from gxsim.model.k8s.pod import PodTemplate
 
 OTHER_USER = -1  # stands for the users of a claim that are not pods of the input
+MatchAttribute = tuple[int, int, str]  # the index of the claim, that of its matchAttribute, and the attribute
 
 
 @dataclass(slots=True)
@@ -174,3 +182,122 @@ def explain_unsimulated_claims(state: ClusterState, template: PodTemplate) -> st
     if allocations.unaccounted:
         return f"the devices of pod {state.pod_key(min(allocations.unaccounted))} are unknown"
     return ""
+
+
+class _Request(NamedTuple):
+    """A request of the claim with index ``claim`` for ``needed`` of the ``candidates``, which index the devices."""
+
+    claim: int
+    needed: int
+    candidates: list[int]
+    constraints: list[MatchAttribute]
+
+
+def allocate(
+    claims: Sequence[SelectedClaim], devices: Sequence[NodeDevice], in_use: Container[DeviceID]
+) -> list[Allocation] | None:
+    """Return an allocation for each of *claims* from the *devices* that are not *in_use*, or None if there is none."""
+    requests = []
+    for number, claim in enumerate(claims):
+        for request, selected in zip(claim.spec.requests, claim.selected, strict=True):
+            matching = [index for index, device in enumerate(devices) if device.device in selected]
+            free = [index for index in matching if devices[index].id not in in_use]
+            needed = request.count or max(1, len(matching))
+            if len(free) < needed:
+                return None
+            constraints = [
+                (number, index, constraint.attribute)
+                for index, constraint in enumerate(claim.spec.constraints)
+                if not constraint.requests or request.name in constraint.requests
+            ]
+            requests.append(_Request(number, needed, free, constraints))
+    slots = [request for request in requests for _ in range(request.needed)]
+    if len(requests) == 1 and not requests[0].constraints:
+        chosen: list[int] | None = requests[0].candidates[: len(slots)]
+    else:
+        chosen = _Search(devices, requests, slots).extend([], {})
+    if chosen is None:
+        return None
+    by_claim: list[list[NodeDevice]] = [[] for _ in claims]
+    for slot, index in zip(slots, chosen, strict=True):
+        by_claim[slot.claim].append(devices[index])
+    return [_as_allocation(allocated) for allocated in by_claim]
+
+
+def _as_allocation(devices: Sequence[NodeDevice]) -> Allocation:
+    selectors = {id(device.node_selector): device.node_selector for device in devices if device.node_selector}
+    return Allocation(tuple([device.id for device in devices]), tuple(selectors.values()))
+
+
+class _Search:
+    """Fills the *slots*, one for each device that *requests* need."""
+
+    def __init__(self, devices: Sequence[NodeDevice], requests: Sequence[_Request], slots: Sequence[_Request]):
+        self._slots = slots
+        self._attributes = [device.device.attributes for device in devices]
+        names = [name for request in requests for _, _, name in request.constraints]
+        # Devices of the same type can stand in for each other.
+        self._types = [
+            (*[index in request.candidates for request in requests], *map(attributes.get, names))
+            for index, attributes in enumerate(self._attributes)
+        ]
+
+    def extend(self, chosen: list[int], values: dict[MatchAttribute, Attribute]) -> list[int] | None:
+        """Complete the *chosen* devices, which have fixed the *values* of some constraints. None if impossible."""
+        if len(chosen) == len(self._slots):
+            return chosen
+        request, failed_types = self._slots[len(chosen)], set()
+        previous = chosen[-1] if chosen and self._slots[len(chosen) - 1] is request else -1
+        for index in request.candidates:
+            if index <= previous or index in chosen or self._types[index] in failed_types:
+                continue
+            fixed = self._with_device(values, request, index)
+            if fixed is not None and (solution := self.extend([*chosen, index], fixed)) is not None:
+                return solution
+            failed_types.add(self._types[index])
+        return None
+
+    def _with_device(
+        self, values: dict[MatchAttribute, Attribute], request: _Request, index: int
+    ) -> dict[MatchAttribute, Attribute] | None:
+        """Return *values* with those of the device *index*, or None if it lacks an attribute or has another value."""
+        values = dict(values)
+        for constraint in request.constraints:
+            value = self._attributes[index].get(constraint[2])
+            if value is None or values.setdefault(constraint, value) != value:
+                return None
+        return values
+
+
+class DeviceCounts:
+    """One resource for each set of devices that a claim of *templates* selects. Shared claims are left out.
+
+    For bin packing, counts that fit are necessary for an allocation, but not sufficient.
+    """
+
+    def __init__(self, state: ClusterState, templates: Iterable[PodTemplate]):
+        self._state = state
+        self._sets = list(dict.fromkeys(selected for template in templates for selected, _ in self._requests(template)))
+
+    def count_requested(self, template: PodTemplate) -> NDArray[np.int64]:
+        """Return how many devices of each set a pod of *template* takes at least."""
+        requests = list(self._requests(template))
+        counts = [sum(count for selected, count in requests if selected <= devices) for devices in self._sets]
+        return np.array(counts, np.int64)
+
+    def count_free(self) -> NDArray[np.int64]:
+        """Return the free devices of each set, with shape (nodes, sets)."""
+        counts = np.zeros((len(self._state.nodes), len(self._sets)), np.int64)
+        if self._sets:
+            allocations = current_allocations(self._state)
+            for row, devices in enumerate(allocations.inventory.by_node):
+                free = {device.device for device in devices if device.id not in allocations.in_use}
+                counts[row] = [len(free & selected) for selected in self._sets]
+        return counts
+
+    def _requests(self, template: PodTemplate) -> Iterator[tuple[frozenset[Device], int]]:
+        if not template.resource_claims:
+            return
+        for claim in current_allocations(self._state).inventory.claims_of(template).claims:
+            if not claim.key:
+                yield from zip(claim.selected, (request.count or 1 for request in claim.spec.requests), strict=True)

@@ -11,6 +11,8 @@ from fractions import Fraction
 from functools import cache
 from typing import Any
 
+lazy import cel
+
 from gxsim.model.k8s.devices import Device
 from gxsim.util.units import parse_quantity
 
@@ -39,13 +41,11 @@ def check_syntax(expression: str) -> None:
 
 def is_selected(expression: str, device: Device) -> bool:
     """Return the value of *expression* for *device*. Raises SelectorError."""
-    from cel import Context
-
     if _estimate_iterations(expression) > MAX_COST:  # The library cannot be interrupted.
         raise SelectorError("its nested loops may exceed the cost limit of Kubernetes")
     program = _compile(expression)
     try:
-        result = program.execute(Context({"device": _as_variable(device, expression)}, _functions(expression)))
+        result = program.execute(cel.Context({"device": _as_variable(device, expression)}, _functions(expression)))
     except KeyError as error:
         raise SelectorError(f"no such key: {error.args[0]}") from None
     except (ArithmeticError, LookupError, RuntimeError, TypeError, ValueError) as error:
@@ -78,8 +78,6 @@ def _estimate_iterations(expression: str) -> int:
 
 @cache
 def _compile(expression: str) -> Any:
-    import cel
-
     try:
         return cel.compile(_BIND.sub(r"[\2].all(\1,", expression))  # The same as cel.bind if the body is a Boolean.
     except ValueError as error:

@@ -1,6 +1,11 @@
-"""The devices that each node can use, and those that the claims of a pod select. Nothing here depends on their use."""
+"""The devices that each node can use, and those that the claims of a pod select. Nothing here depends on their use.
 
-from collections import defaultdict
+Devices that pods request as an extended resource count as allocatable resources of their nodes. That is exact only
+while nothing else takes the same devices. Otherwise no node gets the resource, and ``explain_unsimulated_claims``
+reports a gap. Source: ExtendedResourceName in k8s.io/api resource/v1/types.go.
+"""
+
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import NamedTuple
@@ -10,6 +15,7 @@ from gxsim.model.base.notes import NoteCode
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.devices import (
     DEVICE_CLASS,
+    EXTENDED_DEVICES_MINOR,
     RESOURCE_CLAIM,
     ClaimSpec,
     Device,
@@ -22,7 +28,9 @@ from gxsim.model.k8s.devices import (
 from gxsim.model.k8s.fit_error import Constraint, Violation
 from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.pod import PodTemplate
+from gxsim.model.k8s.release import Release
 from gxsim.model.k8s.selectors import NodeSelector, NodeSelectorTerm, Requirement
+from gxsim.util.grouping import group_by
 
 
 class NodeDevice(NamedTuple):
@@ -178,10 +186,8 @@ def _passing(selector: str, devices: Iterable[Device]) -> Iterator[Device]:
 
 def _current_slices(slices: Iterable[ResourceSlice]) -> Iterator[ResourceSlice]:
     """Yield the slices of each pool's newest generation. The devices of an inconsistent pool are marked."""
-    pools = defaultdict[tuple[str, str], list[ResourceSlice]](list)
-    for resource_slice in sorted(slices, key=lambda entry: (entry.driver, entry.pool, entry.name)):
-        pools[resource_slice.driver, resource_slice.pool].append(resource_slice)
-    for pool in pools.values():
+    ordered = sorted(slices, key=lambda entry: (entry.driver, entry.pool, entry.name))
+    for pool in group_by(ordered, lambda entry: (entry.driver, entry.pool)).values():
         generation = max(resource_slice.generation for resource_slice in pool)
         current = [resource_slice for resource_slice in pool if resource_slice.generation == generation]
         names = [device.name for resource_slice in current for device in resource_slice.devices]
@@ -206,3 +212,43 @@ def _devices_of(node: Node, slices_by_node: dict[str, list[ResourceSlice]]) -> I
             for device in shared.devices:
                 device_id = DeviceID(shared.driver, shared.pool, device.name)
                 yield NodeDevice(device_id, device, shared.node_selector, is_local=False)
+
+
+def with_extended_devices(cluster: Cluster) -> Cluster:
+    """Return *cluster* with the requested extended resources of its DeviceClasses on the nodes that have devices."""
+    if not cluster.resource_slices or any(template.resource_claims for template in cluster.templates):
+        return cluster
+    requested = {resource for template in cluster.templates for resource in template.requests}
+    offers = [
+        (resource, device_class.name)
+        for device_class in cluster.device_classes
+        for resource in device_class.extended_resources
+        if resource in requested
+    ]
+    if not offers:
+        return cluster
+    inventory = DeviceInventory(cluster, cluster.nodes)
+    resources: dict[Device, str] = {}
+    for resource, class_name in offers:
+        devices = inventory.select_class(class_name)
+        if devices is None or resource in resources.values() or not devices.isdisjoint(resources):
+            return cluster
+        resources |= dict.fromkeys(devices, resource)
+    nodes = []
+    for node, entries in zip(cluster.nodes, inventory.by_node, strict=True):
+        counts = Counter(resources[entry.device] for entry in entries if entry.is_local and entry.device in resources)
+        nodes.append(_with_resources(node, counts) if counts and _has_feature(node) else node)
+    return replace(cluster, nodes=tuple(nodes))
+
+
+def _with_resources(node: Node, counts: Counter[str]) -> Node:
+    """Add *counts* to the resources of *node*, except for those that a device plugin provides there."""
+    added = {resource: count for resource, count in counts.items() if not node.allocatable.get(resource)}
+    return replace(node, allocatable={**node.allocatable, **added}, capacity={**node.capacity, **added})
+
+
+def _has_feature(node: Node) -> bool:
+    try:
+        return Release.parse(node.kubelet_version).minor >= EXTENDED_DEVICES_MINOR
+    except ValueError:
+        return False

@@ -2,5 +2,5 @@
 
 This package decides:
 
-- Is a start time known? ``find_start_evidence`` in ``start_evidence``.
+- Is a start time known? ``find_start_evidence`` in ``pod_timing``.
 """

@@ -22,6 +22,7 @@ from gxsim.kube.controllers.node.lease import Leases
 from gxsim.kube.controllers.volume.attach_detach import AttachedVolumes
 from gxsim.kube.datastores.seals import is_unready_while_sealed
 from gxsim.kube.kubelet.image_pulls import ImagePulls, Images
+from gxsim.kube.kubelet.node_local_data import FAILED_MOUNT, find_mount_error
 from gxsim.kube.kubelet.peer_waits import is_waiting_for_peers, waiting_for_peers_since_s
 from gxsim.kube.kubelet.pod_network import find_missing_plugin, find_network_daemon_sets
 from gxsim.kube.kubelet.pod_timing import PodLifecycle, PodLifecycles, StopSignals, natural_exit_code, stop_exit_code
@@ -36,7 +37,6 @@ from gxsim.kube.kubelet.probes import (
     slow_start_failure,
     startup_passed_s,
 )
-from gxsim.kube.kubelet.wiped_disks import FAILED_MOUNT, find_mount_error
 from gxsim.kube.state import NOT_READY, PENDING, PHASE_FAILED, PHASE_RUNNING, PHASE_SUCCEEDED, ClusterState, Event
 from gxsim.kube.state.columns import EXIT_ERROR, EXIT_KILLED, IN_INIT_CONTAINER, NO_WAIT, arrays_differ
 from gxsim.kube.state.control_plane import ControlPlaneStatus, PreemptedPods
@@ -559,10 +559,6 @@ class Kubelet:
         self._counted.add(pod)
         state.restart(pod)
 
-    def _notice_end(self, state: ClusterState, pod: int, now: float) -> None:
-        """Sync *pod* at the PLEG relist at which the kubelet notices that its containers have exited."""
-        self._sync_pod(state, pod, now)
-
     def _mark_ready(self, state: ClusterState, pod: int, now: float) -> None:
         state.details.pod_seen_ready[pod] = True
         state.mark_pod_ready(pod, now)
@@ -655,7 +651,7 @@ ACTIONS = {
     "unready": Kubelet._mark_unready,
     "kill": Kubelet._kill,
     "exit": Kubelet._exit,
-    "notice": Kubelet._notice_end,
+    "notice": Kubelet._sync_pod,  # at the PLEG relist that shows that the containers have exited
     "finish": Kubelet._finish,
     "expire": Kubelet._expire,
     "stop": Kubelet._stop,

@@ -4,6 +4,8 @@ A running container does not serve requests until its application has started up
 kubelet, probes and the API server: without a readiness probe, a pod is Ready before it can respond.
 
 All containers of a pod share one exit code.
+
+The simulation counts an unknown start time as zero. A promised recovery time needs ``find_start_evidence`` first.
 """
 
 import heapq
@@ -12,13 +14,14 @@ import re
 from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from enum import Enum, auto
 from typing import Any
 
 from msgspec import Struct
 
 from gxsim.kube.controllers.common.informer import TOLERANCE_S, LogCursor
 from gxsim.kube.datastores.seals import is_restarted_member, needs_manual_unsealing
-from gxsim.kube.demand.containers import native_sidecars
+from gxsim.kube.demand.containers import is_sidecar, native_sidecars
 from gxsim.kube.kubelet.slow_starts import find_response_time_s, find_start_deadline
 from gxsim.kube.state import NO_OWNER, ClusterState, owner_name, pod_top_owner
 from gxsim.kube.state.columns import EXIT_KILLED, EXIT_TERMINATED
@@ -28,6 +31,7 @@ from gxsim.model.k8s.pod import PodTemplate, Probe
 from gxsim.util.nested_fields import list_at
 
 _ONLY_SLEEP = re.compile(r"(?:\S*sh -c )?(?:\S*/)?sleep (\d+)s?")
+ASSUMED_START_S = 60.0  # assumed: an application whose start time is unknown listens within this time
 
 
 def natural_exit_code(state: ClusterState, pod: int, configured: PodTiming) -> int:
@@ -393,3 +397,52 @@ class ApplicationStartups:
 
     def due(self, state: ClusterState, now: float) -> float:
         return self._answers[0][0] if self._answers else math.inf
+
+
+class StartEvidence(Enum):
+    """The source of a start time, or the reason why there is none."""
+
+    CONFIGURED = auto()  # in the Model's podTimings
+    OBSERVED = auto()  # a probed pod of the snapshot shows it
+    UNMEASURED = auto()  # a probe keeps requests away from a starting pod, but no pod shows for how long
+    UNPROBED = auto()  # the pod is Ready, and gets requests, as soon as its containers run
+
+    @property
+    def is_known(self) -> bool:
+        return self in (StartEvidence.CONFIGURED, StartEvidence.OBSERVED)
+
+
+def find_start_evidence(
+    state: ClusterState, timings: PodLifecycles, owner: int, template: PodTemplate
+) -> StartEvidence:
+    """Return what is known about the start time of the pods of *template*, whose top-level *owner* is a row."""
+    if is_unprobed(timings, template):
+        return StartEvidence.UNPROBED
+    if timings.has_ready_time(template):
+        return StartEvidence.CONFIGURED
+    return StartEvidence.OBSERVED if is_start_observed(state, owner) else StartEvidence.UNMEASURED
+
+
+def is_unprobed(timings: PodLifecycles, template: PodTemplate) -> bool:
+    """Return True if neither a probe nor the Model says when pods of *template* respond."""
+    return not (timings.has_ready_time(template) or has_start_probe(template))
+
+
+def is_start_observed(state: ClusterState, owner: int) -> bool:
+    """Return True if a pod of the top-level *owner* shows a plausible start time, which a probe has measured."""
+    observed = state.records.get_or_create(ObservedStartups).by_owner.get(owner)
+    if observed is None or observed.shown_s is None or observed.template is None:
+        return False
+    return has_start_probe(observed.template)
+
+
+def has_start_probe(template: PodTemplate) -> bool:
+    """Return True if pods of *template* become Ready only once their application responds.
+
+    The probe of a proxy or an exporter says nothing about the application. An operator adds its own probes, and a
+    readiness gate waits for a load balancer's health check.
+    """
+    if template.managed or (template.manifest.get("spec") or {}).get("readinessGates"):
+        return True
+    applications = [spec for spec in template.containers if not is_sidecar(spec)] or template.containers
+    return any(container.readiness_probe or container.startup_probe for container in applications)

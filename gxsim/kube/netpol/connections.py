@@ -32,6 +32,7 @@ from gxsim.kube.netpol.verdicts import (
 from gxsim.model.base.notes import NO_EFFECT, Note
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.network_policy import EGRESS, INGRESS, NAMESPACED, NetworkPolicy
+from gxsim.util.grouping import group_by
 
 __all__ = ["ConnectionVerdict", "NetworkPolicies", "OpenPorts", "PortSet", "get_network_policies"]
 
@@ -178,10 +179,7 @@ class NetworkPolicies:
 
     @cached_property
     def _by_namespace(self) -> dict[str, list[NetworkPolicy]]:
-        policies = defaultdict(list)
-        for policy in self.in_force:
-            policies[policy.subject.namespace].append(policy)
-        return dict(policies)
+        return group_by(self.in_force, lambda policy: policy.subject.namespace)
 
     def sides(self, source: NetworkPeer, target: NetworkPeer) -> tuple[ConnectionSide, ConnectionSide]:
         """Return the egress side of *source* and the ingress side of *target* for a connection between them."""

@@ -17,19 +17,21 @@ from typing import NamedTuple
 from gxsim.kube.controllers.common.deletion import deletion_cost
 from gxsim.kube.controllers.disruption.eviction import check_eviction
 from gxsim.kube.controllers.disruption.pdb import PDBStatuses
-from gxsim.kube.node_pools.budgets import EMPTY, UNDERUTILIZED, remaining_disruptions
 from gxsim.kube.node_pools.candidates import PRICE_TOLERANCE, PriceList, RemovalPrecheck, Shape, instance_type
 from gxsim.kube.node_pools.disruption import (
+    EMPTY,
+    UNDERUTILIZED,
     Blocker,
     KeepCause,
     is_older_than,
-    pods_on,
     pods_to_move,
+    remaining_disruptions,
     snapshot_pod,
 )
 from gxsim.kube.node_pools.scale_up import PlannedNode, plan_scale_up
 from gxsim.kube.scheduler import SchedulerProfile
 from gxsim.kube.state import ClusterState
+from gxsim.kube.state.selection import pods_on_nodes
 from gxsim.model.k8s.node import Node, Taint
 from gxsim.model.k8s.node_pool import NodePool, Offering, Scaler, has_one_currency, is_spot
 from gxsim.model.k8s.pod import PodTemplate, is_tolerated
@@ -70,7 +72,7 @@ def find_eviction_blockers(state: ClusterState, node: int, now: float = 0.0) -> 
     if state.nodes[node].annotations.get(DO_NOT_DISRUPT) == "true":
         yield Blocker(KeepCause.NODE_ANNOTATION, setting=DO_NOT_DISRUPT)
     statuses = state.records.get_or_create(PDBStatuses)
-    for pod in pods_on(state, [node]):
+    for pod in pods_on_nodes(state, [node]):
         tolerations = state.template_of(pod).tolerations
         if forbids_disruption(state, pod, now):
             yield Blocker(KeepCause.DO_NOT_DISRUPT, pod)

@@ -1,5 +1,10 @@
-"""Decisions and the rescheduling dry run that the scale-down policies share."""
+"""Decisions, the rescheduling dry run and the node budgets that the scale-down policies share.
 
+Sources of the budgets, in karpenter pkg: GetAllowedDisruptionsByReason in apis/v1/nodepool.go, and
+BuildDisruptionBudgetMapping in controllers/disruption/helpers.go.
+"""
+
+import math
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
@@ -7,11 +12,19 @@ from typing import NamedTuple
 
 import numpy as np
 
+from gxsim.kube.controllers.workloads.cron_schedule import Schedule
+from gxsim.kube.controllers.workloads.deployment import resolve_int_or_percent
+from gxsim.kube.node_pools.capacity import pool_members
 from gxsim.kube.node_pools.trial import Trial
 from gxsim.kube.scheduler import SchedulerProfile
-from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owners
-from gxsim.model.k8s.node_pool import NodePool, Offering
+from gxsim.kube.state import NO_OWNER, READY, ClusterState, pod_top_owners
+from gxsim.kube.state.selection import pods_on_nodes
+from gxsim.model.k8s.node_pool import NodeBudget, NodePool, Offering
 from gxsim.model.k8s.pod import Pod
+
+EMPTY, UNDERUTILIZED, DRIFTED = "Empty", "Underutilized", "Drifted"
+# A budget counts as permanent if its windows adjoin for eight days, or for this many windows, from a Monday.
+SAMPLE_START_UNIX_S, SAMPLE_S, MAX_WINDOWS = 1_704_067_200.0, 8 * 86_400.0, 2000
 
 
 class ScaleDownAction(StrEnum):
@@ -101,17 +114,9 @@ class NodeDecision:
         return ScaleDownAction.REPLACE if self.replacement else ScaleDownAction.REMOVE
 
 
-def pods_on(state: ClusterState, nodes: Collection[int]) -> list[int]:
-    """Return the rows of the pods on *nodes* that have neither finished nor begun to terminate."""
-    is_selected = np.zeros(len(state.nodes) + 1, bool)  # The last entry is for PENDING.
-    is_selected[list(nodes)] = True
-    active = state.pod_active.nonzero()[0]
-    return active[is_selected.take(state.pod_node[active])].tolist()
-
-
 def pods_to_move(state: ClusterState, nodes: Collection[int]) -> list[int]:
     """Return the rows of the pods that need another node if *nodes* go: all but DaemonSet and static pods."""
-    pods = np.array(pods_on(state, nodes), np.intp)
+    pods = np.array(pods_on_nodes(state, nodes), np.intp)
     pods, owners = pods[~state.details.pod_static[pods]], state.owners
     pairs = zip(pods.tolist(), pod_top_owners(state, pods).tolist(), strict=True)
     return [pod for pod, owner in pairs if owner == NO_OWNER or owners[owner].kind != "DaemonSet"]
@@ -156,7 +161,51 @@ def evacuate(
         else:
             trial.state.delete(replacement, keep_claims=True)
             left.append(pod)
-    for pod in pods_on(trial.state, nodes):
+    for pod in pods_on_nodes(trial.state, nodes):
         trial.state.delete(pod, keep_claims=True)
     trial.hide(nodes)
     return Evacuation(trial.state, left)
+
+
+def allowed_disruptions(budgets: Iterable[NodeBudget], reason: str, nodes: int, now_unix_s: float | None) -> float:
+    """Return the lowest of the *budgets* for *reason* in a pool of *nodes*, or inf if none applies.
+
+    Without a time, only the budgets that are always active apply.
+    """
+    allowed = math.inf
+    for budget in budgets:
+        try:
+            is_active = _is_active(budget, now_unix_s)
+        except ValueError:  # Karpenter stops all disruption if a schedule is invalid.
+            return 0
+        if is_active and (not budget.reasons or reason in budget.reasons):
+            allowed = min(allowed, resolve_int_or_percent(budget.nodes, nodes, math.ceil))
+    return allowed
+
+
+def remaining_disruptions(
+    state: ClusterState, pool: NodePool, reason: str, now_unix_s: float | None, deleting: int = 0
+) -> float:
+    """Return how many nodes of *pool* may be disrupted for *reason*.
+
+    Nodes that are not Ready use up the budget, and so do *deleting* further nodes that *state* no longer has.
+    """
+    members = pool_members(state, pool)
+    budgets = pool.disruption.budgets if pool.disruption else ()
+    unready = int(np.count_nonzero(state.node_ready[members] != READY))
+    return max(0, allowed_disruptions(budgets, reason, len(members) + deleting, now_unix_s) - unready - deleting)
+
+
+def _is_active(budget: NodeBudget, now_unix_s: float | None) -> bool:
+    """Return True if a window of *budget* covers *now_unix_s*, or all times for None. Raises ValueError."""
+    if not budget.schedule:
+        return True
+    schedule = Schedule(budget.schedule)
+    if now_unix_s is not None:
+        return schedule.after(now_unix_s - budget.duration_s) <= now_unix_s
+    time_s = SAMPLE_START_UNIX_S
+    for _ in range(MAX_WINDOWS):
+        time_s = schedule.last(time_s, time_s - budget.duration_s) + budget.duration_s
+        if not SAMPLE_START_UNIX_S < time_s < SAMPLE_START_UNIX_S + SAMPLE_S:
+            break
+    return time_s > SAMPLE_START_UNIX_S

@@ -6,10 +6,9 @@ Sources, in karpenter pkg/controllers: nodeclaim/disruption/drift.go and disrupt
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from gxsim.kube.node_pools.budgets import DRIFTED, remaining_disruptions
 from gxsim.kube.node_pools.candidates import INSTANCE_TYPE
 from gxsim.kube.node_pools.consolidation import find_eviction_blockers
-from gxsim.kube.node_pools.disruption import Blocker, KeepCause, pods_to_move
+from gxsim.kube.node_pools.disruption import DRIFTED, Blocker, KeepCause, pods_to_move, remaining_disruptions
 from gxsim.kube.node_pools.scale_up import is_running, plan_scale_up
 from gxsim.kube.scheduler import SchedulerProfile
 from gxsim.kube.state import ClusterState

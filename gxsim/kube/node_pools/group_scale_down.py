@@ -19,12 +19,12 @@ from gxsim.kube.node_pools.disruption import (
     NodeDecision,
     evacuate,
     is_older_than,
-    pods_on,
     pods_to_move,
     snapshot_pod,
 )
 from gxsim.kube.scheduler import SchedulerProfile, trial_state
 from gxsim.kube.state import NO_OWNER, ClusterState, pod_workload_kind
+from gxsim.kube.state.selection import pods_on_nodes
 from gxsim.model.k8s.node_pool import CLUSTER_LIMIT_FLAGS, AutoscalerFlags, NodeAutoscaler, NodePool
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.k8s.release import Release
@@ -93,7 +93,7 @@ def decide(
 def _without_expendable_pods(state: ClusterState, flags: AutoscalerFlags) -> ClusterState:
     """Return a copy of *state* without the pods below the priority cutoff (RunOnce in core/static_autoscaler.go)."""
     trial = trial_state(state, with_history=False)
-    for pod in pods_on(state, range(len(state.nodes))):
+    for pod in pods_on_nodes(state, range(len(state.nodes))):
         if state.template_of(pod).priority < flags.expendable_pods_priority_cutoff:
             trial.delete(pod, keep_claims=True)
     return trial
@@ -125,7 +125,7 @@ def measure_utilisation(state: ClusterState, node: int, flags: AutoscalerFlags) 
     Source: Calculate in simulator/utilization/info.go.
     """
     requested, allocatable = state.requested[node].copy(), state.allocatable[node].copy()
-    for pod in pods_on(state, [node]):
+    for pod in pods_on_nodes(state, [node]):
         is_ignored = flags.ignore_daemonsets_utilization and _is_daemon(state, pod)
         if is_ignored or (flags.ignore_mirror_pods_utilization and state.pod_static[pod]):
             requested -= state.requests_of(pod)

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import numpy as np
 
-from gxsim.kube.kubelet.wiped_disks import mount_without_directory
+from gxsim.kube.kubelet.node_local_data import mount_without_directory
 from gxsim.kube.state import ClusterState, Event
 from gxsim.kube.state.columns import EXIT_UNKNOWN
 from gxsim.kube.state.control_plane import TerminatedInstances

@@ -24,7 +24,6 @@ from gxsim.kube.node_pools.disruption import (
     KeepCause,
     NodeDecision,
     ScaleDownAction,
-    pods_on,
     pods_to_move,
 )
 from gxsim.kube.node_pools.instances import retire
@@ -32,6 +31,7 @@ from gxsim.kube.node_pools.scale_up import is_running, record_launch
 from gxsim.kube.scheduler import SchedulerProfile
 from gxsim.kube.state import CPU, NO_OWNER, ClusterState, Event
 from gxsim.kube.state.node_pools import PoolActivity, Removal, RemovalSetup, ScaleDownActivity
+from gxsim.kube.state.selection import pods_on_nodes
 from gxsim.model.k8s.node_pool import AutoscalerFlags, NodePool, Scaler
 
 POLLING_S, VALIDATION_S = 10.0, 15.0  # pollingPeriod and commandValidationDelay in karpenter pkg/controllers/disruption
@@ -322,7 +322,7 @@ class NodeRemover:
             activity.removed.append(node)
             self._finish(node, now)
         elif removal.since_s + MAX_DRAIN_S <= now + TOLERANCE_S:
-            staying = set(pods_on(state, [node]))
+            staying = set(pods_on_nodes(state, [node]))
             activity.evicted = [pod for pod in activity.evicted if pod not in staying]
             self._evictions.stop_drain(node)
             self._launches.replaced.discard(node)

@@ -14,12 +14,10 @@ from gxsim.kube.scheduler.active_plugins import ActivePlugins, WeightedScore
 from gxsim.kube.scheduler.batch import prepare_batch
 from gxsim.kube.scheduler.binding_log import BindingLog
 from gxsim.kube.scheduler.cached_scores import INFEASIBLE, CachedScores
+from gxsim.kube.scheduler.caches import DemandCache, FailureCache, PinnedPods
 from gxsim.kube.scheduler.decision import Decision, Diagnosis, Nomination, SchedulingExplanation
-from gxsim.kube.scheduler.demand_cache import DemandCache
-from gxsim.kube.scheduler.failure_cache import FailureCache
 from gxsim.kube.scheduler.nodes import NodeTable
 from gxsim.kube.scheduler.observed_failures import OBSERVED_REJECTION, ObservedRejections, nodes_still_rejecting
-from gxsim.kube.scheduler.pinned import PinnedPods
 from gxsim.kube.scheduler.plugin import Demand, FilterContext
 from gxsim.kube.scheduler.plugins.scheduling_gates import gated_rejection
 from gxsim.kube.scheduler.preemption import DefaultPreemption

@@ -1,21 +1,18 @@
 """The scheduling queue, which runs the scheduler during a simulation and retries unschedulable pods."""
 
 import math
-from collections.abc import Hashable, Iterable, Iterator, Sequence
-from contextlib import AbstractContextManager
+from collections.abc import Sequence
 from dataclasses import replace
 from functools import cache
 from itertools import chain
-from typing import ClassVar, Protocol
+from typing import ClassVar
 
-import numpy as np
 from msgspec import Struct
-from numpy.typing import NDArray
 
-from gxsim.kube.scheduler.decision import Decision, Nomination, SchedulingExplanation
+from gxsim.kube.scheduler.decision import Decision, Nomination
+from gxsim.kube.scheduler.framework import Framework
 from gxsim.kube.scheduler.plugin import ANY_EVENT, NODE_CHANGED, NODE_RESTRICTED, POD_ADDED, POD_REMOVED, VOLUME_CHANGED
 from gxsim.kube.scheduler.registry import retry_on
-from gxsim.kube.scheduler.volumes import PodVolumes
 from gxsim.kube.state import PENDING, PHASE_PENDING, ClusterState, Event
 from gxsim.kube.state.control_plane import (
     ControlPlaneStatus,
@@ -27,41 +24,8 @@ from gxsim.kube.state.control_plane import (
 from gxsim.kube.state.idle_retries import SkippedRetries
 from gxsim.kube.state.records import SCHEDULER, TOLERANCE_S
 from gxsim.model.k8s.control_plane import ControlPlane
-from gxsim.model.k8s.pod import PodTemplate
 
 MAX_DOUBLINGS = 60  # Enough doublings for a back-off to reach any cap.
-
-
-class Framework(Protocol):
-    """The methods of the scheduling framework that a simulation uses."""
-
-    def arrival_order(self, pods: Sequence[int]) -> list[int]: ...
-
-    def lagging_pdb_status(self, pods: Sequence[int]) -> AbstractContextManager[None]: ...
-
-    def decide(self, pod: int) -> Decision: ...
-
-    def decide_batches(self, pods: Iterable[int]) -> Iterator[list[Decision]]: ...
-
-    def explain(self, pod: int) -> SchedulingExplanation: ...
-
-    def eligible(self, template: PodTemplate) -> NDArray[np.bool_]: ...
-
-    def eligibility_key(self, template: PodTemplate) -> Hashable: ...
-
-    def pods_per_node(self, pod: int) -> dict[str, float]: ...
-
-    def volumes_for(self, pod: int, node: int) -> PodVolumes: ...
-
-    def preempt(self, pod: int, decision: Decision) -> Nomination | None: ...
-
-    def nominate(self, pod: int, node: int) -> None: ...
-
-    def assume(self, pod: int, node: int) -> None: ...
-
-    def forget(self, pod: int) -> None: ...
-
-    def bind(self, pod: int, node: int) -> None: ...
 
 
 class Backoffs(Struct):

@@ -1,6 +1,6 @@
-"""Match, provision and bind PVs for PVCs with the WaitForFirstConsumer binding mode."""
+"""Match, provision and bind PVs for PVCs, and infer the node affinity of a newly provisioned PV."""
 
-from collections.abc import Sequence
+from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
@@ -8,16 +8,86 @@ import numpy as np
 from msgspec import Struct
 from numpy.typing import NDArray
 
-from gxsim.kube.scheduler.free_volumes import FreeVolumes, can_bind
 from gxsim.kube.scheduler.nodes import NodeTable
-from gxsim.kube.scheduler.volume_topology import provisioned_node_affinity
 from gxsim.kube.state import ClusterState
 from gxsim.kube.state.lost_disks import LostDisks
+from gxsim.kube.state.volume_nodes import volume_nodes
 from gxsim.model.k8s.cluster import Claim, Cluster, StorageClass, Volume
-from gxsim.model.k8s.selectors import NodeSelector, NodeSelectorTerm
-from gxsim.model.k8s.volume_drivers import STATIC_PROVISIONER, is_csi, why_not_provisioned
+from gxsim.model.k8s.node import HOSTNAME, Node
+from gxsim.model.k8s.selectors import NodeSelector, NodeSelectorTerm, Requirement
+from gxsim.model.k8s.volume_drivers import (
+    STATIC_PROVISIONER,
+    ZONE,
+    is_csi,
+    is_exclusive,
+    known_driver,
+    why_not_provisioned,
+)
 
 NO_PROVISIONER = ("", STATIC_PROVISIONER)
+
+
+class FreeVolumes:
+    """The Available PVs of a state, smallest first in ``volumes``. PVs with the same node affinity form a group."""
+
+    def __init__(self, state: ClusterState):
+        self._state = state
+        self._unclaimed = state.storage.unclaimed.copy()
+        available = (volume for volume in self._unclaimed.values() if volume.phase == "Available")
+        self.volumes = tuple(sorted(available, key=lambda volume: (volume.size_bytes, volume.name)))
+        self._numbers = {volume.name: number for number, volume in enumerate(self.volumes)}
+        self._free = np.ones(len(self.volumes), bool)
+        self._serving: dict[Hashable, NDArray[np.bool_]] = {}  # PVC requirements -> mask of the PVs that satisfy them
+        first: dict[Hashable, int] = {}  # A group is identified by the index of its first PV.
+        self._group = np.array([first.setdefault(v.node_affinity, n) for n, v in enumerate(self.volumes)], np.intp)
+        pairs = [(group, node) for group in first.values() for node in volume_nodes(state, self.volumes[group])]
+        # Pairs of a group and a node that can access it.
+        self._groups, self._nodes = np.array(pairs, np.intp).reshape(-1, 2).T
+
+    def catch_up(self) -> bool:
+        """Mark newly claimed PVs as taken. Return False if new PVs appeared, so that the index must be rebuilt."""
+        unclaimed = self._state.storage.unclaimed
+        if not unclaimed.items() <= self._unclaimed.items():
+            return False
+        for name in self._unclaimed.keys() - unclaimed.keys() if len(unclaimed) < len(self._unclaimed) else ():
+            del self._unclaimed[name]
+            if name in self._numbers:
+                self._free[self._numbers[name]] = False
+        return True
+
+    def smallest(self, claim: Claim, taken: Sequence[NDArray[np.intp]]) -> NDArray[np.intp]:
+        """Return the index of the smallest PV that satisfies *claim* on each node, or -1 where there is none.
+
+        *taken* holds the results for the pod's other PVCs, whose PVs are excluded.
+        """
+        none = len(self.volumes)
+        requirements = (claim.size_bytes, claim.volume_mode, claim.storage_class, claim.selector, claim.access_modes)
+        if requirements not in self._serving:
+            self._serving[requirements] = np.array([can_bind(volume, claim) for volume in self.volumes], bool)
+        left = self._free & self._serving[requirements]
+        chosen = np.full(len(self._state.nodes), none)
+        for _ in range(len(taken) + 1):  # One of the first len(taken) + 1 PVs in a group is free.
+            numbers, first = np.flatnonzero(left), np.full(none, none)
+            np.minimum.at(first, self._group[numbers], numbers)
+            offered = first[self._groups]
+            for other in taken:
+                offered[offered == other[self._nodes]] = none
+            np.minimum.at(chosen, self._nodes, offered)
+            left[first[first < none]] = False
+        return np.where(chosen < none, chosen, -1)
+
+
+def can_bind(volume: Volume, claim: Claim) -> bool:
+    """Return True if *volume* is reserved for *claim* or is unclaimed and compatible, and is large enough."""
+    if volume.size_bytes < claim.size_bytes or volume.volume_mode != claim.volume_mode:
+        return False
+    if volume.claim:
+        return volume.claim == claim.key and volume.claim_uid in ("", claim.uid)
+    return (
+        volume.storage_class == (claim.storage_class or "")
+        and (claim.selector is None or claim.selector.matches(volume.labels))
+        and set(claim.access_modes) <= set(volume.access_modes)
+    )
 
 
 class PodVolumes(NamedTuple):
@@ -183,3 +253,57 @@ def new_volume(cluster: Cluster, claim: Claim, storage_class: StorageClass, affi
         csi_handle=name if csi_driver else "",
         is_new=True,
     )
+
+
+def provisioned_node_affinity(state: ClusterState, claim: Claim, provisioner: str, node: int) -> NodeSelector | None:
+    """Return the node affinity of the PV that *provisioner* creates for *claim* when its pod goes to *node*."""
+    selected_node = state.nodes[node]
+    (keys,) = topology_keys(state, claim, provisioner, [selected_node])
+    keys = (ZONE,) if keys is None else keys  # Assume a zonal disk, which is the most common kind.
+    values = {key: selected_node.labels[key] for key in keys if key in selected_node.labels}
+    if HOSTNAME in keys:
+        values.setdefault(HOSTNAME, selected_node.name)
+    return selector_from_labels(values) if values else None
+
+
+def topology_keys(
+    state: ClusterState, claim: Claim, provisioner: str, nodes: Sequence[Node]
+) -> list[tuple[str, ...] | None]:
+    """Return, for each of *nodes*, the label keys that a new PV for *claim* is tied to, or None if unknown.
+
+    Evidence from the cluster takes precedence over the list of known provisioners. The provisioner's existing PVs come
+    first, then its driver's ``topologyKeys`` in the CSINode, which the external-provisioner uses for the node affinity
+    (pkg/controller/topology.go).
+    """
+    if claim.volume_mode == "Filesystem" and not is_exclusive(claim):
+        return [()] * len(nodes)  # Pods on several nodes share it.
+    volumes = state.cluster.volumes
+    observed = [_affinity_keys(volume) for volume in _sample_volumes(volumes, claim, provisioner)] if volumes else []
+    registered = {csi_node.name: csi_node.topology_keys.get(provisioner) for csi_node in state.cluster.csi_nodes}
+    driver = known_driver(provisioner)
+    known = None if driver is None else tuple(filter(None, [driver.topology]))
+    choices = []
+    for node in nodes:
+        keys = next((keys for keys in observed if all(key in node.labels for key in keys)), registered.get(node.name))
+        choices.append(known if keys is None else keys)
+    return choices
+
+
+def selector_from_labels(values: Mapping[str, str]) -> NodeSelector:
+    """Build a node selector that requires the label *values*."""
+    return NodeSelector((NodeSelectorTerm(tuple(Requirement(key, "In", (values[key],)) for key in values)),))
+
+
+def _sample_volumes(volumes: Iterable[Volume], claim: Claim, provisioner: str) -> Iterator[Volume]:
+    """Yield up to two sample PVs from the input: one of the PVC's StorageClass and one from *provisioner*."""
+    from_input = (volume for volume in volumes if volume.claim and volume.spec)  # Simulated PVs have no spec.
+    similar = [volume for volume in from_input if is_exclusive(volume) == is_exclusive(claim)]
+    same_class = (volume for volume in similar if claim.storage_class and volume.storage_class == claim.storage_class)
+    same_driver = (volume for volume in similar if volume.csi_driver == provisioner)
+    yield from (volume for volume in (next(same_class, None), next(same_driver, None)) if volume is not None)
+
+
+def _affinity_keys(volume: Volume) -> tuple[str, ...]:
+    """Return the distinct node label keys that the node affinity of *volume* tests."""
+    terms = volume.node_affinity.terms if volume.node_affinity else ()
+    return tuple(dict.fromkeys(expression.key for term in terms for expression in term.expressions))

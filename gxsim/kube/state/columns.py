@@ -31,7 +31,6 @@ ENDPOINTS = ("absent", "notReady", "ready", "notReady terminating", "notReady se
 NO_ENDPOINT, ENDPOINT_NOT_READY, ENDPOINT_READY, ENDPOINT_TERMINATING, ENDPOINT_SERVING = range(5)
 
 # How a pod got its node at t = 0. ORIGIN_RUN marks pods created later.
-ORIGINS = ("made in the run", "where it runs now", "given placement", "placed by gxsim")
 ORIGIN_RUN, ORIGIN_SNAPSHOT, ORIGIN_PLACEMENT, ORIGIN_SCHEDULER = range(4)
 
 # When a pod blocks on its dependencies. Init containers run only at the first start and after a reboot.

@@ -1,8 +1,8 @@
-"""Find the pods that belong to a Service, a workload or a node."""
+"""Find the pods that belong to a Service, a workload or a node, and look up Services and pods by name."""
 
 from bisect import bisect_right
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence, Set
 from dataclasses import dataclass, field, replace
 from operator import itemgetter
 
@@ -16,7 +16,6 @@ from gxsim.kube.state.label_index import ServiceLookup
 from gxsim.kube.state.operators import group_pods, internal_pods, managed_pods
 from gxsim.kube.state.ownership import children_of, get_owner_index, owners_of_kind, pod_top_owners, pods_by_top_owner
 from gxsim.kube.state.roles import has_moved_roles, members_by_role, role_change_times_s
-from gxsim.kube.state.service_table import get_service_table
 from gxsim.kube.state.volume_nodes import disk_nodes, pinning_volumes
 from gxsim.model.k8s.cluster import Cluster, Service
 from gxsim.model.k8s.pod import PodAffinityTerm, PodTemplate
@@ -26,6 +25,33 @@ NO_ENDPOINTS = "it has no selector, so its pods are unknown"
 ONLY_WITH_SERVICE = ("Job", "CronJob", "DaemonSet")  # Kinds that can have an outage only if a Service selects them.
 MemberPeriods = list[tuple[float, list[int]]]  # (start time, member pod rows) for each period
 _FEW_TEMPLATES = 4  # Up to this many comparisons per pod are faster than one lookup.
+
+
+class ServiceTable:
+    """Views of *services*, each in input order.
+
+    The ``irregular`` Services are those whose pods do not follow from a selector alone: they have none, or an owner.
+    """
+
+    def __init__(self, services: tuple[Service, ...]):
+        self.services = services
+        self.by_key = {service.key: service for service in services}
+        self.irregular = [service for service in services if service.selector is None or service.owner is not None]
+        self.load_balancers = [service for service in services if service.type == "LoadBalancer"]
+        self._positions = {key: position for position, key in enumerate(self.by_key)}
+
+    def find(self, keys: Iterable[str]) -> list[Service]:
+        """Return the Services that have one of *keys*."""
+        known = {key for key in keys if key in self.by_key}
+        return [self.by_key[key] for key in sorted(known, key=self._positions.__getitem__)]
+
+
+def get_service_table(state: ClusterState) -> ServiceTable:
+    """Return the table of the current Services of *state*. It must not be modified."""
+    known = state.records.get_or_create(KnownServices)
+    if known.table is None or known.table.services is not state.cluster.services:
+        known.table = ServiceTable(state.cluster.services)
+    return known.table
 
 
 @dataclass(slots=True)
@@ -60,8 +86,9 @@ class SelectedPods:
 
 @dataclass(slots=True)
 class KnownServices:
-    """State record of the lookup over the state's Services. Copies of the state share it."""
+    """State record of the table and the lookup over the state's Services. Copies of the state share both."""
 
+    table: ServiceTable | None = None
     lookup: ServiceLookup | None = None
 
 
@@ -405,3 +432,26 @@ def pods_on_nodes(state: ClusterState, nodes: Iterable[int]) -> list[int]:
     is_selected = np.zeros(len(state.nodes) + 1, bool)  # Pending pods index the extra, last entry
     is_selected[list(nodes)] = True
     return np.flatnonzero(state.pod_active & is_selected.take(state.pod_node)).tolist()
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class PodNameIndex:
+    """State record of the rows of the first *count* pods by name. Copies of the state share it."""
+
+    count: int = 0
+    rows: Mapping[str, tuple[int, ...]] = field(default_factory=dict)
+
+
+def index_pod_names(state: ClusterState) -> None:
+    """Index the current pods, so that a search in *state* or its copies reads only later ones."""
+    rows: dict[str, list[int]] = {}
+    for pod, name in enumerate(state.pod_names):
+        rows.setdefault(name, []).append(pod)
+    state.records.store(PodNameIndex(len(state.pod_names), {name: tuple(pods) for name, pods in rows.items()}))
+
+
+def find_pods_named(state: ClusterState, names: Set[str]) -> list[int]:
+    """Return the sorted rows of the pods that have one of *names*, in any namespace. Deleted pods are included."""
+    index = state.records.read(PodNameIndex)
+    indexed = sorted(pod for name in names for pod in index.rows.get(name, ()))
+    return indexed + [pod for pod, name in enumerate(state.pod_names[index.count :], index.count) if name in names]

@@ -159,9 +159,9 @@ def usable_memory_bytes(node: Node, host_bytes: float = 0.0) -> float:
     return min(allocatable_bytes, node.capacity.get("memory", allocatable_bytes) - host_bytes)
 
 
-def pod_usage(state: ClusterState, configured: Sequence[Usage], pods: Sequence[int] | None = None) -> NDArray[np.int64]:
-    """Return the mean CPU and memory of *pods* (by default all) with shape (pods, 2); 0 where it is unknown."""
-    return PodUsage(configured).for_pods(state, pods)
+def pod_usage(state: ClusterState, configured: Sequence[Usage]) -> NDArray[np.int64]:
+    """Return the mean CPU and memory of all pods with shape (pods, 2); 0 where it is unknown."""
+    return PodUsage(configured).for_pods(state)
 
 
 def max_pod_memory(state: ClusterState, configured: Sequence[Usage]) -> NDArray[np.float64]:

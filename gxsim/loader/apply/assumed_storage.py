@@ -4,8 +4,7 @@ from collections import Counter
 from collections.abc import Iterator
 from dataclasses import fields, replace
 
-from gxsim.kube.scheduler.free_volumes import can_bind
-from gxsim.kube.scheduler.volumes import NO_PROVISIONER
+from gxsim.kube.scheduler.volumes import NO_PROVISIONER, can_bind
 from gxsim.loader.apply.storage_classes import with_platform_classes
 from gxsim.model.k8s.cluster import Claim, Cluster, StorageClass, Volume, Workload
 from gxsim.model.k8s.names import split_key

@@ -16,7 +16,7 @@ from gxsim.kube.controllers.hpa.steady_state import find_steady_states
 from gxsim.kube.decode.conditions import read_bad_conditions
 from gxsim.kube.decode.pods import owner_reference
 from gxsim.kube.decode.structs import Condition, ObjectMeta, decode_struct
-from gxsim.kube.demand.cpu_times import build_demand_with_requests
+from gxsim.kube.demand.workloads import build_demand_with_requests
 from gxsim.loader.files.documents import Document
 from gxsim.loader.objects.precedence import is_from_server
 from gxsim.model.base.notes import ASSUMED, Note

@@ -4,7 +4,7 @@ from collections.abc import Collection, Mapping
 from fnmatch import fnmatchcase
 from typing import Any
 
-from gxsim.model.spec.impact_class import IMPACT_CLASS_ANNOTATION
+from gxsim.model.spec.model import IMPACT_CLASS_ANNOTATION
 from gxsim.util.kernels.choices import ERROR, HTTP_500, HTTP_503, NON_IDEMPOTENT, TIMEOUT
 
 CLASS_ANNOTATION = "kubernetes.io/ingress.class"

@@ -29,7 +29,7 @@ from gxsim.kube.decode.pods import (
 )
 from gxsim.kube.decode.selectors import equal_labels, label_selector, node_selector
 from gxsim.kube.decode.structs import decode_struct
-from gxsim.kube.devices.extended_resources import with_extended_devices
+from gxsim.kube.devices.inventory import with_extended_devices
 from gxsim.loader.files.cache import cache_for
 from gxsim.loader.files.declared_pods import find_creator_of_pods, find_possible_server
 from gxsim.loader.files.documents import Document

@@ -6,8 +6,7 @@ from dataclasses import replace
 from gxsim.loader.files.documents import Document, find_headers
 from gxsim.loader.objects.ingresses import GATEWAY_ROUTES, OPENSHIFT_ROUTE, TRAEFIK_ROUTES
 from gxsim.loader.render.unrendered import Unrendered, UnrenderedCause
-from gxsim.model.base.assumptions import NamedAssumption
-from gxsim.model.base.notes import ASSUMED, CATEGORIES, UNKNOWN, Action, Gap, GapReason, Note, NoteCode
+from gxsim.model.base.notes import ASSUMED, CATEGORIES, UNKNOWN, Action, Gap, GapReason, NamedAssumption, Note, NoteCode
 from gxsim.model.k8s.devices import TAINT_RULE
 from gxsim.model.k8s.export_command import EXPORTED_KINDS, pluralise_kind
 from gxsim.model.k8s.metrics import NODE_METRICS, POD_METRICS

@@ -12,18 +12,78 @@ from gxsim.model.k8s.metrics import HostUsage, Usage
 from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.release import Release
 from gxsim.model.spec.dependencies import Need, ObservedName
-from gxsim.model.spec.impact_class import ClassOverride, PlannedServices
 from gxsim.model.spec.ledger import Ledger
-from gxsim.model.spec.node_pools import DeclaredPool
 from gxsim.model.spec.request_paths import Callers, Path, Station, TraceSettings
 from gxsim.model.spec.storage import Backup, Growth, HostGrowth, MeanWrites, SampleStore, StorageStatement, Store
 from gxsim.model.spec.users import Dns, Edge, Population, check_coordinates
 from gxsim.util.glob_patterns import GlobPatterns
 
+IMPACT_CLASSES = ("critical", "ordinary", "background")
+IMPACT_CLASS_ANNOTATION = "gxsim/impact-class"
 ROLE = "node-role.kubernetes.io/"  # for these labels only the key matters
 # Sources: --heartbeat-interval in etcd, pkg/etcd/etcd.go in K3s, TickInterval in Fabric's configtx.yaml.
 HEARTBEATS_S = {"etcd": 0.1, "k3s": 0.5, "fabric": 0.5}
 MIN_ETCD_TICKS = 5  # heartbeats per election timeout: Validate in etcd server/embed/config.go
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ClassOverride:
+    """The impact class of workloads, Services or routes. The first matching entry applies, before any annotation."""
+
+    namespace: str = spec(doc="Namespace of the objects")
+    name: str = spec("*", doc="Name of a workload, Service or route. Shell patterns such as report-* are allowed")
+    impact_class: str = spec(
+        doc="critical ranks first, together with all that it needs; background gives a warning at most",
+        name="class",
+        choices=IMPACT_CLASSES,
+    )
+    source: str = spec("", doc="Source of these values")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PlannedServices:
+    """Services whose workloads are not written yet. They and the request paths to them do not count as down.
+
+    This does not apply in a snapshot, or to a Service that has a workload, a route, a load balancer or a calling pod.
+    """
+
+    services: tuple[str, ...] = spec(doc="Services, as namespace/name", names="Service")
+    source: str = spec("", doc="Source of these values")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class DeclaredPool:
+    """A node pool that the input lacks, or the facts that it lacks about one.
+
+    If the input has a pool of this name, the fields that are set override it.
+    """
+
+    name: str = spec(doc="Name of the NodePool or node group")
+    autoscaler: str | None = spec(
+        None,
+        doc="What adds nodes for Pending pods. Defaults to the one in the input, or else cluster-autoscaler if a "
+        "limit is set",
+        choices=("karpenter", "cluster-autoscaler", "none"),
+    )
+    node_selector: Mapping[str, str] = spec(doc="Labels of its nodes. Required for a new pool", factory=dict)
+    min_nodes: int | None = spec(None, doc="Minimum number of nodes. In GKE, per zone", ge=0)
+    max_nodes: int | None = spec(None, doc="Maximum number of nodes. In GKE, per zone", ge=0)
+    max_cpu_milli: int | None = spec(None, doc="Maximum total CPU capacity", ge=0)
+    max_memory_bytes: int | None = spec(None, doc="Maximum total memory capacity", ge=0)
+    shapes: tuple[str, ...] = spec(
+        (), doc="Machine types or node shapes of new nodes, such as m6i.xlarge. Defaults to copies of its nodes"
+    )
+    zones: tuple[str, ...] = spec((), doc="Zones for `shapes`. Defaults to those of its nodes, or else of the cluster")
+    taints: tuple[str, ...] = spec((), doc="Taints for `shapes`, as key=value:Effect. Defaults to those of its nodes")
+    start_time_s: float | None = spec(None, doc="Time from requesting a node until it takes pods", ge=0)
+    replace_after_s: float | None = spec(
+        None, doc="Time until a stopped node is terminated and replaced; inf for never", ge=0, endless=True
+    )
+    source: str = spec("", doc="Source of these values")
+
+    def __post_init__(self) -> None:
+        if self.min_nodes is not None and self.max_nodes is not None and self.min_nodes > self.max_nodes:
+            raise ValueError(f"minNodes: expected at most maxNodes ({self.max_nodes}), got {self.min_nodes}")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

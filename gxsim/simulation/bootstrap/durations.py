@@ -12,8 +12,15 @@ import numpy as np
 from gxsim.kube.kubelet.pod_timing import ObservedStartup, ObservedStartups, PodLifecycles, RunTimes
 from gxsim.kube.kubelet.probes import ContainerRun, readiness_passed_s
 from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owner, top_owner
-from gxsim.model.base.assumptions import NamedAssumption
-from gxsim.model.base.notes import ABOUT_PULLS, ABOUT_RUN_TIMES, ABOUT_START_UPS, ASSUMED, UNKNOWN, Note
+from gxsim.model.base.notes import (
+    ABOUT_PULLS,
+    ABOUT_RUN_TIMES,
+    ABOUT_START_UPS,
+    ASSUMED,
+    UNKNOWN,
+    NamedAssumption,
+    Note,
+)
 from gxsim.model.k8s.cluster import Workload
 from gxsim.model.k8s.pod import Pod
 from gxsim.util.units import human_duration

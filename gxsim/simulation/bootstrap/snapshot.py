@@ -14,15 +14,14 @@ from functools import cached_property
 import numpy as np
 
 from gxsim.kube.apiserver.pod_references import has_missing_reference
-from gxsim.kube.controllers.common.inherited_failures import CRASHES_AFTER_S, FailingTemplates, TemplateFailure
+from gxsim.kube.controllers.common.bad_revisions import CRASHES_AFTER_S, FailingTemplates, TemplateFailure
 from gxsim.kube.controllers.common.names import REVISION_LABEL, revision_name
 from gxsim.kube.controllers.volume.attach_detach import AttachedVolumes
 from gxsim.kube.controllers.workloads.job_counts import replaces_only_failed
 from gxsim.kube.controllers.workloads.replica_set import is_active
 from gxsim.kube.kubelet.image_pulls import Images
 from gxsim.kube.kubelet.pod_timing import ObservedStartup, ObservedStartups
-from gxsim.kube.scheduler.volume_topology import provisioned_node_affinity, topology_keys
-from gxsim.kube.scheduler.volumes import provision
+from gxsim.kube.scheduler.volumes import provision, provisioned_node_affinity, topology_keys
 from gxsim.kube.state import (
     NO_OWNER,
     PENDING,

@@ -14,12 +14,12 @@ from gxsim.kube.state.autoscaling import ScalingDecision, replica_changes
 from gxsim.kube.state.selection import (
     MemberPeriods,
     all_member_pods,
+    get_service_table,
     has_fixed_members,
     long_running_services,
     service_index,
     service_member_periods,
 )
-from gxsim.kube.state.service_table import get_service_table
 from gxsim.kube.state.timeline import Timeline
 from gxsim.kube.state.workloads import Resize
 from gxsim.model.k8s.cluster import Service

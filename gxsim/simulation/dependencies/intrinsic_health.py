@@ -13,8 +13,13 @@ from gxsim.kube.datastores.store import QUOTA_REACHED, ResolvedStore
 from gxsim.kube.state import PENDING, pod_top_owners
 from gxsim.kube.state.degradation import DISK_SLOW, LINK_ACTIONS, Degradation
 from gxsim.kube.state.lost_disks import LostDisks, LostVolume
-from gxsim.kube.state.selection import idle_services, idle_workloads, may_have_unseen_pods, service_membership
-from gxsim.kube.state.service_table import get_service_table
+from gxsim.kube.state.selection import (
+    get_service_table,
+    idle_services,
+    idle_workloads,
+    may_have_unseen_pods,
+    service_membership,
+)
 from gxsim.kube.state.timeline import Timeline
 from gxsim.kube.state.volume_nodes import disk_nodes, volume_nodes
 from gxsim.model.k8s.cluster import Service, Volume

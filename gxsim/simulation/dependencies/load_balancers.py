@@ -14,7 +14,7 @@ from gxsim.kube.controllers.admission.node_name import selects_node
 from gxsim.kube.controllers.workloads.daemon_set import daemon_tolerations
 from gxsim.kube.scheduler.plugins.taint_toleration import first_untolerated
 from gxsim.kube.state import PENDING, ClusterState
-from gxsim.kube.state.service_table import get_service_table
+from gxsim.kube.state.selection import get_service_table
 from gxsim.model.k8s.cluster import Service
 from gxsim.model.k8s.load_balancer import DEFAULT_ANNOUNCEMENT, EXCLUDE_FROM_LOAD_BALANCERS, Announcement
 from gxsim.model.k8s.node import Node

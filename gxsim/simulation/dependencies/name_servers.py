@@ -8,8 +8,7 @@ import numpy as np
 from gxsim.kube.netpol.connections import ConnectionVerdict, NetworkPolicies
 from gxsim.kube.netpol.peers import DEFAULT_DNS_PEER, NetworkPeer, external_peer, pod_peer
 from gxsim.kube.state import ClusterState, pod_workload_key
-from gxsim.kube.state.selection import service_pod_mask
-from gxsim.kube.state.service_table import get_service_table
+from gxsim.kube.state.selection import get_service_table, service_pod_mask
 from gxsim.simulation.dependencies.build import DNS_SERVICES
 from gxsim.simulation.dependencies.policy_denials import LOOKUP, LOOKUP_PROTOCOL, Port, lookup_ports
 

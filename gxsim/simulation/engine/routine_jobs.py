@@ -15,7 +15,7 @@ from numpy.typing import NDArray
 
 from gxsim.kube.controllers.disruption.pdb import pdbs_for_labels
 from gxsim.kube.controllers.workloads.cron_job import DueRun
-from gxsim.kube.controllers.workloads.job_queue import BATCH_PERIOD_S
+from gxsim.kube.controllers.workloads.job import BATCH_PERIOD_S
 from gxsim.kube.kubelet.pod_network import find_network_daemon_sets
 from gxsim.kube.kubelet.pod_timing import START_SPREAD_S
 from gxsim.kube.state import MEMORY, NO_OWNER, Owner

@@ -4,9 +4,14 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import partial
 
-from gxsim.kube.controllers.common.bad_revisions import BadRevisions, CrashingPods, current_revision, pod_revision
+from gxsim.kube.controllers.common.bad_revisions import (
+    BadRevisions,
+    CrashingPods,
+    FailingReplicas,
+    current_revision,
+    pod_revision,
+)
 from gxsim.kube.controllers.common.deletion import delete_pod
-from gxsim.kube.controllers.common.inherited_failures import FailingReplicas
 from gxsim.kube.state.columns import EXIT_KILLED
 from gxsim.model.base.fields import spec
 from gxsim.model.spec.fault import Fault, FaultEffect

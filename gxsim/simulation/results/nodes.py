@@ -9,7 +9,7 @@ import numpy as np
 from msgspec import Struct
 from numpy.typing import NDArray
 
-from gxsim.kube.demand.loaded_usage import LoadedUsage
+from gxsim.kube.demand.workloads import LoadedUsage
 from gxsim.kube.state import CPU, MEMORY, PENDING, PHASE_RUNNING, STORAGE, ClusterState
 from gxsim.kube.state.timeline import Timeline
 from gxsim.kube.state.usage import UsageCoverage, has_host_usage, host_usage

@@ -13,9 +13,9 @@ from gxsim.kube.controllers.node.taint_eviction import toleration_s
 from gxsim.kube.controllers.workloads.stateful_set import revision_label
 from gxsim.kube.datastores.seals import is_sealed
 from gxsim.kube.kubelet.image_pulls import NEVER_PULLED, Images
+from gxsim.kube.kubelet.node_local_data import find_mount_error
 from gxsim.kube.kubelet.peer_waits import is_holding_back_peers, is_waiting_for_peers
 from gxsim.kube.kubelet.pod_network import find_missing_plugin
-from gxsim.kube.kubelet.wiped_disks import find_mount_error
 from gxsim.kube.state import (
     NO_OWNER,
     PENDING,

@@ -18,7 +18,7 @@ from gxsim.kube.state import (
     pod_workload_kind,
 )
 from gxsim.kube.state.operators import find_recreated_pod
-from gxsim.kube.state.pod_names import find_pods_named
+from gxsim.kube.state.selection import find_pods_named
 from gxsim.kube.state.timeline import Changes, Timeline
 from gxsim.model.base.table import SOONEST_S, Row, Table, TableSchema
 from gxsim.model.k8s.names import namespace_in

@@ -4,8 +4,7 @@ from collections.abc import Mapping
 
 from gxsim.errors import ScenarioError
 from gxsim.kube.state import ClusterState
-from gxsim.kube.state.selection import service_membership
-from gxsim.kube.state.service_table import get_service_table
+from gxsim.kube.state.selection import get_service_table, service_membership
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.spec.call_tree import MAX_VISITS, USER, PathCall
 from gxsim.model.spec.request_paths import Path

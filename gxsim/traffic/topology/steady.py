@@ -13,7 +13,7 @@ from numpy.typing import NDArray
 from gxsim.errors import ScenarioError
 from gxsim.kube.datastores.connections import ConnectionLimit
 from gxsim.kube.state import ClusterState
-from gxsim.kube.state.service_table import get_service_table
+from gxsim.kube.state.selection import get_service_table
 from gxsim.model.k8s.node import Node
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.request_paths import build_placeholder_station

@@ -2,6 +2,7 @@
 
 import dataclasses
 import math
+from unittest.mock import Mock
 
 import pytest
 
@@ -122,7 +123,7 @@ def test_a_template_keeps_its_hash_when_it_carries_it() -> None:
 def test_surge_rounds_up_and_unavailable_down(
     replicas: int, surge: int | str, unavailable: int | str, expected: tuple[int, int]
 ) -> None:
-    assert resolve_fenceposts(replicas, surge, unavailable) == expected
+    assert resolve_fenceposts(replicas, Mock(max_surge=surge, max_unavailable=unavailable)) == expected
 
 
 def test_the_first_matching_toleration_of_a_taint_counts_and_none_means_at_once() -> None:

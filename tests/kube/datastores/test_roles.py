@@ -6,7 +6,7 @@ import gxsim
 from gxsim.analysis.failures.outage.effects import Effect
 from gxsim.analysis.fixes.remediation.second_replica import list_software_objections
 from gxsim.commands.inputs.snapshot.anonymise import anonymise_snapshot
-from gxsim.kube.datastores.roles import find_dataless_role
+from gxsim.kube.datastores.catalog import find_dataless_role
 from gxsim.model.k8s.snapshot_header import SnapshotHeader
 from tests.support import builders as b
 

@@ -8,8 +8,7 @@ import gxsim
 from gxsim.analysis.inputs.case import resolve_case
 from gxsim.commands.capacity.headroom.fits import read_fit_count
 from gxsim.commands.inputs.snapshot.anonymise import anonymise_snapshot
-from gxsim.kube.state.pod_addresses import pod_addresses
-from gxsim.kube.state.vpc_addresses import INSTANCE_TYPE, VpcCni
+from gxsim.kube.state.pod_addresses import INSTANCE_TYPE, VpcCni, pod_addresses
 from gxsim.loader.nodes.machine_types import machine_types
 from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.pod import PodTemplate

@@ -6,7 +6,7 @@ from datetime import datetime
 
 import pytest
 
-from gxsim.kube.node_pools.budgets import DRIFTED, EMPTY, UNDERUTILIZED, allowed_disruptions, remaining_disruptions
+from gxsim.kube.node_pools.disruption import DRIFTED, EMPTY, UNDERUTILIZED, allowed_disruptions, remaining_disruptions
 from gxsim.model.k8s.node_pool import NodeBudget
 from tests.support.fake_cloud import karpenter_node, karpenter_pool, load_state
 

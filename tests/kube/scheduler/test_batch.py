@@ -9,13 +9,14 @@ import numpy as np
 import pytest
 
 from benchmarks.clusters import cluster, templates
-from gxsim.kube.scheduler import Framework, free_volumes, place
+from gxsim.kube.scheduler import Framework, place
 from gxsim.kube.scheduler.active_plugins import ActivePlugins
 from gxsim.kube.scheduler.binding_log import PodTally
 from gxsim.kube.scheduler.cached_scores import CachedScores
 from gxsim.kube.scheduler.nodes import NodeIndex
 from gxsim.kube.scheduler.signatures import Signatures
 from gxsim.kube.scheduler.trial import FitTrial
+from gxsim.kube.scheduler.volumes import can_bind
 from gxsim.kube.state import PENDING, ClusterState
 from gxsim.kube.state.applied_objects import store_objects
 from gxsim.model.k8s.cluster import Claim, Cluster, PodDisruptionBudget, Service, StorageClass, Volume
@@ -284,7 +285,7 @@ def test_each_free_volume_is_asked_once_for_all_equal_claims(monkeypatch: pytest
     state = ClusterState(replace(hosts, volumes=volumes, claims=claims, storage_classes=(local,)))
     for claim in claims:
         state.create(claim.name, replace(plain, claims=(claim.name,)))
-    monkeypatch.setattr(free_volumes, "can_bind", asked := Mock(wraps=free_volumes.can_bind))
+    monkeypatch.setattr("gxsim.kube.scheduler.volumes.can_bind", asked := Mock(wraps=can_bind))
     assert sorted(decision.node for decision in place(state)) == list(range(30))
     assert asked.call_count == 30
 

@@ -6,7 +6,7 @@ import pytest
 
 from gxsim.kube.scheduler import SchedulerProfile
 from gxsim.kube.scheduler.plugins.volume_restrictions import disks_conflict
-from gxsim.kube.scheduler.volume_topology import provisioned_node_affinity, selector_from_labels, topology_keys
+from gxsim.kube.scheduler.volumes import provisioned_node_affinity, selector_from_labels, topology_keys
 from gxsim.kube.state import PHASE_SUCCEEDED
 from gxsim.kube.state.lost_disks import LostDisks
 from gxsim.model.k8s.cluster import Claim, CSIDriver, CSINode, CSIStorageCapacity, StorageClass, Volume

@@ -19,9 +19,9 @@ from gxsim.kube.controllers.hpa.controller import KnownHPAs
 from gxsim.kube.demand.supply import InitialCpuColumns, build_cpu_model
 from gxsim.kube.state import NO_OWNER
 from gxsim.kube.state.ownership import children_of, desired_replicas, owners_of_kind
-from gxsim.kube.state.pod_names import find_pods_named
 from gxsim.kube.state.selection import (
     ONLY_WITH_SERVICE,
+    find_pods_named,
     long_running_services,
     long_running_workloads,
     workloads_without_service,

@@ -4,7 +4,7 @@ from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 
 from gxsim.kube.state import ClusterState, Event, owner_name, pod_workload_kind
-from gxsim.kube.state.pod_names import find_pods_named
+from gxsim.kube.state.selection import find_pods_named
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import TypedCell
 from gxsim.model.k8s.fit_error import CAPACITY_CONSTRAINTS, INTER_POD_CONSTRAINTS, Constraint, FitError, Violation

@@ -19,7 +19,7 @@ from gxsim.kube.datastores.store import QUOTA_REACHED
 from gxsim.kube.demand.supply import keep_initial_cpu_columns
 from gxsim.kube.demand.workloads import get_demand
 from gxsim.kube.kubelet.disks import DiskContents
-from gxsim.kube.kubelet.image_disk import build_image_index
+from gxsim.kube.kubelet.image_pulls import build_image_index
 from gxsim.kube.kubelet.pod_network import find_network_daemon_sets
 from gxsim.kube.kubelet.pod_timing import START_SPREAD_S
 from gxsim.kube.scheduler import Framework
@@ -28,9 +28,7 @@ from gxsim.kube.state import ClusterState, pod_top_owners
 from gxsim.kube.state.lost_disks import LostDisks
 from gxsim.kube.state.node_pools import RemovalSetup
 from gxsim.kube.state.ownership import desired_replicas, get_owner_index
-from gxsim.kube.state.pod_names import index_pod_names
-from gxsim.kube.state.selection import service_member_periods
-from gxsim.kube.state.service_table import get_service_table
+from gxsim.kube.state.selection import get_service_table, index_pod_names, service_member_periods
 from gxsim.kube.state.timeline import Timeline
 from gxsim.loader.case import Case
 from gxsim.loader.cost_warnings import warn_of_crash_loops, warn_of_run

@@ -27,7 +27,7 @@ from gxsim.analysis.fit.placement.resource_measures import (
 from gxsim.analysis.fit.placement.unschedulable import limiting_reason
 from gxsim.kube.controllers.admission.admission import Admission, AdmissionError
 from gxsim.kube.controllers.volume.attach_detach import VolumeHolders
-from gxsim.kube.kubelet.image_disk import explain_disk_shortage, has_small_disks
+from gxsim.kube.kubelet.image_pulls import explain_disk_shortage, has_small_disks
 from gxsim.kube.scheduler import DEFAULT_PROFILE, Decision, Framework, SchedulerProfile, trial_state
 from gxsim.kube.scheduler.plugins.priority_sort import sorted_queue
 from gxsim.kube.scheduler.registry import enabled_filters

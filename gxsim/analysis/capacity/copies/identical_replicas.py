@@ -9,8 +9,8 @@ from numpy.typing import NDArray
 from gxsim.kube.controllers.admission.observed_admission import find_observed_denial
 from gxsim.kube.controllers.workloads.stateful_set import ORDINAL_LABELS
 from gxsim.kube.scheduler import SchedulerProfile
-from gxsim.kube.scheduler.free_volumes import can_bind
 from gxsim.kube.scheduler.observed_failures import ObservedRejections
+from gxsim.kube.scheduler.volumes import can_bind
 from gxsim.kube.state import NO_OWNER, PENDING, ClusterState, Owner
 from gxsim.kube.state.control_plane import NodeReservations
 from gxsim.model.k8s.cluster import Claim

@@ -7,7 +7,7 @@ from typing import Annotated
 import numpy as np
 from msgspec import structs
 
-from gxsim.kube.demand.loaded_usage import LoadedUsage
+from gxsim.kube.demand.workloads import LoadedUsage
 from gxsim.kube.state import CPU, MEMORY, ClusterState, pod_workload_key
 from gxsim.kube.state.usage import PodUsage
 from gxsim.model.base.table import Row, Table, TableSchema

@@ -52,8 +52,7 @@ from gxsim.kube.state.usage import Overuse, UsageCoverage
 from gxsim.loader.case import Case
 from gxsim.loader.nodes.machine_types import machine_type_of
 from gxsim.loader.nodes.prices import HOURS_PER_MONTH, Price, checked_price, monthly_cost
-from gxsim.model.base.assumptions import NamedAssumption
-from gxsim.model.base.notes import LEFT_OUT, Action, Note
+from gxsim.model.base.notes import LEFT_OUT, Action, NamedAssumption, Note
 from gxsim.model.base.table import AnyTable, Row, Table, TableSchema
 from gxsim.model.k8s.node import ARCH, Node, zone_of
 from gxsim.model.spec.expectation import Expectation

@@ -21,8 +21,7 @@ from gxsim.kube.controllers.common.names import CONTROLLER_LABELS, HASH_LABEL, r
 from gxsim.kube.controllers.volume.attach_detach import AttachedVolumes
 from gxsim.kube.controllers.workloads.job_counts import replaces_only_failed
 from gxsim.kube.controllers.workloads.stateful_set import revision_label
-from gxsim.kube.kubelet.pod_timing import ObservedStartup, ObservedStartups
-from gxsim.kube.kubelet.start_evidence import is_start_observed
+from gxsim.kube.kubelet.pod_timing import ObservedStartup, ObservedStartups, is_start_observed
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import (
     NO_OWNER,

@@ -21,7 +21,7 @@ from gxsim.analysis.failures.outage.impact import HOST, Impact
 from gxsim.analysis.failures.outage.impact_classes import ImpactClassifier, Route, get_classifier
 from gxsim.analysis.failures.outage.observed_run import ObservedRun
 from gxsim.analysis.failures.outage.user_harms import MIN_WHOLE_SHARE
-from gxsim.kube.kubelet.start_evidence import ASSUMED_START_S
+from gxsim.kube.kubelet.pod_timing import ASSUMED_START_S
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.spec.suite import DEFAULT_ERROR_SHARE
 from gxsim.simulation.dependencies.connection_errors import ConnectionErrors, Errors

@@ -32,8 +32,7 @@ from gxsim.analysis.fit.displaced_pods import NodeDisruption, rescheduling_block
 from gxsim.analysis.fit.placement.later_pods import LaterPods
 from gxsim.kube.controllers.node.node_lifecycle import UNREACHABLE
 from gxsim.kube.controllers.node.taint_eviction import toleration_s
-from gxsim.kube.kubelet.image_disk import explain_disk_shortage, find_fillable_disks
-from gxsim.kube.kubelet.image_pulls import Images
+from gxsim.kube.kubelet.image_pulls import Images, explain_disk_shortage, find_fillable_disks
 from gxsim.kube.kubelet.pod_network import find_network_daemon_sets
 from gxsim.kube.kubelet.pod_timing import PodLifecycles
 from gxsim.kube.state import NO_OWNER

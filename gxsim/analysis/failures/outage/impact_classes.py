@@ -21,7 +21,7 @@ from gxsim.model.k8s.names import split_key
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.k8s.route import RouteBackend
 from gxsim.model.spec.dependencies import ALIVE, ANSWER, READY, TELEMETRY
-from gxsim.model.spec.impact_class import IMPACT_CLASS_ANNOTATION, IMPACT_CLASSES
+from gxsim.model.spec.model import IMPACT_CLASS_ANNOTATION, IMPACT_CLASSES
 from gxsim.simulation.dependencies.build import get_graph
 from gxsim.simulation.dependencies.entry_points import EntryPointFinder
 from gxsim.simulation.dependencies.graph import SERVICE, Vertex, service_vertex

@@ -35,8 +35,7 @@ from gxsim.kube.state import ClusterState, pod_top_owners, pod_workload_key, pod
 from gxsim.kube.state.operators import managed_groups
 from gxsim.kube.state.ownership import describe_unsimulated_owner
 from gxsim.kube.state.roles import follows_role
-from gxsim.kube.state.selection import all_member_pods, long_running_services, service_membership
-from gxsim.kube.state.service_table import get_service_table
+from gxsim.kube.state.selection import all_member_pods, get_service_table, long_running_services, service_membership
 from gxsim.model.k8s.cluster import Service
 from gxsim.model.k8s.names import is_in_namespace, name_in
 from gxsim.model.k8s.pod import DEFAULT_TOLERATION_S

@@ -13,8 +13,7 @@ from gxsim.analysis.failures.outage.impact import Impact
 from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owners
 from gxsim.kube.state.operators import group_pods, managed_groups, managed_pods
 from gxsim.kube.state.roles import follows_role, group_terms, leader_services, role_change_times_s
-from gxsim.kube.state.selection import service_pod_mask
-from gxsim.kube.state.service_table import get_service_table
+from gxsim.kube.state.selection import get_service_table, service_pod_mask
 from gxsim.kube.state.timeline import Timeline
 from gxsim.loader.scenario.targets import top_controller
 from gxsim.model.k8s.cluster import Service

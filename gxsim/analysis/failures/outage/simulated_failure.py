@@ -20,8 +20,7 @@ from gxsim.kube.controllers.node.node_lifecycle import UNREACHABLE
 from gxsim.kube.controllers.node.taint_eviction import toleration_s
 from gxsim.kube.node_pools.scale_up import can_get_new_nodes, can_trigger_scale_up
 from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owners, pod_workload_key, pod_workload_kind
-from gxsim.kube.state.pod_names import find_pods_named
-from gxsim.kube.state.selection import pods_on_unknown_nodes
+from gxsim.kube.state.selection import find_pods_named, pods_on_unknown_nodes
 from gxsim.loader.scenario.targets import DOMAIN, KINDS, LABELS, POOL, ObjectTarget
 from gxsim.model.k8s.denial import Denial
 from gxsim.model.k8s.names import is_in_namespace

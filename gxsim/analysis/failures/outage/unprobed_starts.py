@@ -7,10 +7,9 @@ import numpy as np
 
 from gxsim.analysis.failures.outage.effects import Effect, UnprobedPods
 from gxsim.analysis.failures.outage.impact import Impact
-from gxsim.kube.kubelet.pod_timing import PodLifecycles
-from gxsim.kube.kubelet.start_evidence import ASSUMED_START_S, StartEvidence, find_start_evidence
+from gxsim.kube.kubelet.pod_timing import ASSUMED_START_S, PodLifecycles, StartEvidence, find_start_evidence
 from gxsim.kube.state import NO_OWNER, pod_top_owners
-from gxsim.kube.state.service_table import get_service_table
+from gxsim.kube.state.selection import get_service_table
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.spec.dependencies import ANSWER
 from gxsim.simulation.dependencies.dead_endpoints import DeadEndpoints

@@ -27,7 +27,7 @@ from gxsim.analysis.failures.targets.suite import CATCH_ALL, Suite, Target
 from gxsim.analysis.failures.targets.unknown_starts import UnknownStart, UnknownStarts
 from gxsim.errors import raise_all
 from gxsim.kube.datastores.catalog import has_store_files
-from gxsim.kube.kubelet.start_evidence import ASSUMED_START_S
+from gxsim.kube.kubelet.pod_timing import ASSUMED_START_S
 from gxsim.loader.objects.ingresses import find_backends
 from gxsim.model.base.notes import Gap, GapReason
 from gxsim.model.base.object_ref import CLUSTER, ObjectRef

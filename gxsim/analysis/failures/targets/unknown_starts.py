@@ -6,8 +6,7 @@ from gxsim.analysis.failures.outage.effects import DrainOutage, Effect, FailedCo
 from gxsim.analysis.failures.outage.impact import Impact, is_election
 from gxsim.analysis.failures.outage.impact_classes import ImpactClassifier
 from gxsim.analysis.failures.targets.applications import Applications
-from gxsim.kube.kubelet.pod_timing import PodLifecycles
-from gxsim.kube.kubelet.start_evidence import StartEvidence, find_start_evidence
+from gxsim.kube.kubelet.pod_timing import PodLifecycles, StartEvidence, find_start_evidence
 from gxsim.model.base.model_options import ADD_START_TIME
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.simulation.dependencies.graph import Vertex

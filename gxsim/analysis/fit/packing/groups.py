@@ -8,7 +8,7 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.kube.devices.counts import DeviceCounts
+from gxsim.kube.devices.allocations import DeviceCounts
 from gxsim.kube.scheduler import Framework, SchedulerProfile
 from gxsim.kube.scheduler.plugins.inter_pod_affinity import InterPodAffinity
 from gxsim.kube.scheduler.plugins.node_resources_fit import NodeResourcesFit

@@ -12,7 +12,7 @@ from numpy.typing import NDArray
 
 from gxsim.analysis.fit.outcomes import Rescheduling
 from gxsim.kube.controllers.admission.observed_admission import AdmittedPods
-from gxsim.kube.demand.loaded_usage import LoadedUsage
+from gxsim.kube.demand.workloads import LoadedUsage
 from gxsim.kube.scheduler import SchedulerProfile, place, provisioned_volume, trial_state
 from gxsim.kube.state import CPU, MEMORY, NO_OWNER, PENDING, PHASE_RUNNING, ClusterState, pod_workload_key
 from gxsim.kube.state.usage import host_usage

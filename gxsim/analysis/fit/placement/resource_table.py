@@ -11,7 +11,7 @@ from gxsim.analysis.fit.placement.cost import COST, summarise_cost
 from gxsim.analysis.fit.placement.devices import ACCELERATOR
 from gxsim.analysis.fit.placement.grouping import Grouping, group_nodes, name_absence
 from gxsim.analysis.fit.placement.place import PODS_PLACED, Placed
-from gxsim.kube.demand.loaded_usage import LoadedUsage
+from gxsim.kube.demand.workloads import LoadedUsage
 from gxsim.kube.state import CPU, MEMORY, PENDING, ClusterState
 from gxsim.model.base.table import Column, Row, Table, TableSchema
 

@@ -18,6 +18,6 @@ def find_rollout_bounds(workload: Workload, size: int, model: Model) -> tuple[in
     if workload.kind not in ("Deployment", "DaemonSet") or workload.update_strategy != "RollingUpdate":
         return 0, size if workload.update_strategy == "Recreate" else min(size, 1)
     if workload.kind == "Deployment":
-        return resolve_fenceposts(size, workload.max_surge, workload.max_unavailable)
+        return resolve_fenceposts(size, workload)
     surge = resolve_int_or_percent(workload.max_surge, size, ceil)
     return surge, 0 if surge else min(size, max(1, resolve_int_or_percent(workload.max_unavailable, size, ceil)))

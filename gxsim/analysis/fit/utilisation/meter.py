@@ -18,7 +18,7 @@ from gxsim.analysis.base.assumed_load import find_assumed_load
 from gxsim.analysis.fit.utilisation.table import NO_POD, Limit, LimitReading, Load, Pods, Utilisation
 from gxsim.errors import ScenarioError
 from gxsim.kube.demand.containers import find_memory_peaks
-from gxsim.kube.demand.memory_growth import MemoryGrowth, fit_memory_growth
+from gxsim.kube.demand.load_share import MemoryGrowth, fit_memory_growth
 from gxsim.kube.demand.supply import NO_ROW, CpuModel
 from gxsim.kube.demand.workloads import CpuDemand, get_demand
 from gxsim.kube.state import MEMORY, NO_OWNER, PENDING, ClusterState, pod_top_owner

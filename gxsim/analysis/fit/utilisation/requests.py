@@ -18,8 +18,7 @@ from gxsim.kube.demand.supply import NO_ROW, CpuModel
 from gxsim.kube.demand.visit_cpu import find_measured_endpoints
 from gxsim.kube.demand.workloads import CpuDemand, build_entry_from_requests
 from gxsim.kube.state import NO_OWNER, pod_top_owners
-from gxsim.kube.state.selection import PodMembership, service_membership
-from gxsim.kube.state.service_table import get_service_table
+from gxsim.kube.state.selection import PodMembership, get_service_table, service_membership
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.node import Node
 from gxsim.model.spec.call_tree import call_stack

@@ -29,8 +29,7 @@ from gxsim.analysis.fixes.advice.candidate import TrialFinding
 from gxsim.analysis.fixes.advice.fix_sentences import describe_downtime
 from gxsim.analysis.fixes.advice.question import ChangedCluster, Question, TrialReply
 from gxsim.analysis.fixes.remediation.causes import Unavailability, find_worst_failure
-from gxsim.kube.kubelet.pod_timing import PodLifecycles
-from gxsim.kube.kubelet.start_evidence import is_unprobed
+from gxsim.kube.kubelet.pod_timing import PodLifecycles, is_unprobed
 from gxsim.kube.state import ClusterState, pod_workload_key
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.node import zone_of

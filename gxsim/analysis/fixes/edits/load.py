@@ -18,8 +18,7 @@ from gxsim.kube.controllers.hpa.steady_state import find_steady_states
 from gxsim.kube.demand.workloads import CpuDemand
 from gxsim.loader.files.fields import suggest_name
 from gxsim.loader.scenario.targets import ObjectTarget, match_one
-from gxsim.model.base.assumptions import NamedAssumption
-from gxsim.model.base.notes import NO_EFFECT, UNKNOWN, Gap, GapReason, Note
+from gxsim.model.base.notes import NO_EFFECT, UNKNOWN, Gap, GapReason, NamedAssumption, Note
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.cluster import POD_REPLACING_KINDS, Cluster, Workload
 from gxsim.model.k8s.control_plane import ControlPlane

@@ -7,7 +7,7 @@ import numpy as np
 from gxsim.analysis.fit.checker import FitChecker
 from gxsim.analysis.fit.displaced_pods import NodeDisruption, is_reschedulable
 from gxsim.analysis.fit.placement.resource_measures import Amounts, RequestRewriter, ResourceMeasure
-from gxsim.kube.demand.loaded_usage import LoadedUsage
+from gxsim.kube.demand.workloads import LoadedUsage
 from gxsim.kube.scheduler import SchedulerProfile
 from gxsim.kube.state import CPU, MEMORY, ClusterState, pod_workload_key
 from gxsim.kube.state.usage import UsageCoverage

@@ -36,8 +36,7 @@ from gxsim.analysis.fixes.overlay.pod_labels import find_edited_labels
 from gxsim.analysis.fixes.overlay.rebuild import Key, build_edited_cluster
 from gxsim.analysis.inputs.edit import Documents, Edit
 from gxsim.errors import Argument, ScenarioError
-from gxsim.kube.demand.cpu_times import build_demand_with_requests
-from gxsim.kube.demand.workloads import build_demand
+from gxsim.kube.demand.workloads import build_demand, build_demand_with_requests
 from gxsim.kube.state import ClusterState
 from gxsim.loader.apply.feature_gates import drop_gated_fields
 from gxsim.loader.apply.immutable_fields import (

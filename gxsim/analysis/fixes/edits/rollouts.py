@@ -37,7 +37,7 @@ from gxsim.analysis.inputs.rollout_run import (
     workload_cell,
 )
 from gxsim.kube.kubelet.image_pulls import Images
-from gxsim.kube.kubelet.start_evidence import ASSUMED_START_S
+from gxsim.kube.kubelet.pod_timing import ASSUMED_START_S
 from gxsim.kube.state import PENDING, pod_workload_key, top_owner
 from gxsim.kube.state.timeline import Timeline
 from gxsim.loader.case import Case

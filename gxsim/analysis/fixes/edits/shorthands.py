@@ -69,8 +69,7 @@ from gxsim.model.base.notes import ASSUMED, Note, NoteCode
 from gxsim.model.k8s.cluster import Cluster, Workload
 from gxsim.model.k8s.node import HOSTNAME, Node
 from gxsim.model.k8s.pod import Pod, PodTemplate, Toleration
-from gxsim.model.spec.model import Model
-from gxsim.model.spec.node_pools import DeclaredPool
+from gxsim.model.spec.model import DeclaredPool, Model
 from gxsim.model.spec.storage import STANDBY_LABEL, find_deployed_store
 from gxsim.simulation.dependencies.build import get_graph
 from gxsim.util.nested_fields import list_at, mapping_at

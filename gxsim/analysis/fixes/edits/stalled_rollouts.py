@@ -57,7 +57,7 @@ def _finish_deployment(
     replicas = dict.fromkeys(rows, 0) | {new: deployment.replicas}
     old = [pod for pod in pods if state.pod_owner[pod] != new and state.pod_node[pod] != PENDING]
     workload = deployment.workload
-    _, max_unavailable = resolve_fenceposts(deployment.replicas, workload.max_surge, workload.max_unavailable)
+    _, max_unavailable = resolve_fenceposts(deployment.replicas, workload)
     if keeps_surge and old and not max_unavailable:
         replicas[int(state.pod_owner[old.pop()])] = 1
     return [replace(state.owners[index].workload, replicas=count) for index, count in replicas.items()], old

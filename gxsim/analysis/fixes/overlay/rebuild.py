@@ -9,10 +9,9 @@ from gxsim.analysis.inputs.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.kube.apiserver.admission_context import build_admission_context
 from gxsim.kube.apiserver.kinds import Identity
 from gxsim.kube.controllers.hpa.steady_state import find_steady_states
-from gxsim.kube.demand.cpu_times import build_demand_with_requests
-from gxsim.kube.demand.memory_growth import fit_memory_growth
+from gxsim.kube.demand.load_share import fit_memory_growth
 from gxsim.kube.demand.processes import list_measured_processes
-from gxsim.kube.demand.workloads import build_demand
+from gxsim.kube.demand.workloads import build_demand, build_demand_with_requests
 from gxsim.loader.apply.assumed_storage import with_working_storage
 from gxsim.loader.apply.manifests import build_cluster
 from gxsim.loader.apply.missing_pvcs import with_missing_storage

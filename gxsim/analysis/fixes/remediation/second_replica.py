@@ -12,9 +12,8 @@ from typing import Any
 
 from gxsim.analysis.fixes.remediation.fixes import Objection, ObjectionCode, find_replicated_workload
 from gxsim.errors import Argument
-from gxsim.kube.datastores.catalog import command_line
+from gxsim.kube.datastores.catalog import command_line, find_dataless_role
 from gxsim.kube.datastores.container_settings import ContainerSettings, SettingsReader
-from gxsim.kube.datastores.roles import find_dataless_role
 from gxsim.loader.case import Case
 from gxsim.loader.objects.rbac import bootstrap_policy, parse_roles_and_bindings
 from gxsim.model.catalogue.embedded_databases import (

@@ -8,8 +8,7 @@ import numpy as np
 from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owners
 from gxsim.kube.state.timeline import Timeline
 from gxsim.loader.objects.node_autoscalers import unmodelled_autoscalers
-from gxsim.model.base.assumptions import NamedAssumption
-from gxsim.model.base.notes import NOT_MODELLED, NoGap, Note
+from gxsim.model.base.notes import NOT_MODELLED, NamedAssumption, NoGap, Note
 from gxsim.model.catalogue.lookup import find_software
 from gxsim.model.k8s.cluster import SCALABLE_KINDS, Workload
 from gxsim.simulation.dependencies.health import Health

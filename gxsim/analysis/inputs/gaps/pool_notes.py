@@ -5,8 +5,7 @@ from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 
 from gxsim.loader.node_pools.pools import ABOUT_NODE_POOLS, note_subjects
-from gxsim.model.base.assumptions import NamedAssumption
-from gxsim.model.base.notes import ASSUMED, NOT_MODELLED, Gap, GapReason, Note, NoteCode
+from gxsim.model.base.notes import ASSUMED, NOT_MODELLED, Gap, GapReason, NamedAssumption, Note, NoteCode
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.node_pool import Cloud, NodePool, RefusalCause, StartTimeSource, is_spot

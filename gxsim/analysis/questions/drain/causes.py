@@ -8,7 +8,7 @@ from gxsim.analysis.failures.outage.observed_run import ObservedRun
 from gxsim.analysis.failures.outage.roles import explain_failover, explain_switchovers
 from gxsim.analysis.fit.displaced_pods import belongs_to_node
 from gxsim.kube.controllers.disruption.pdb import pdbs_for_pod
-from gxsim.kube.state.service_table import get_service_table
+from gxsim.kube.state.selection import get_service_table
 from gxsim.simulation.dependencies.graph import SERVICE
 from gxsim.simulation.reasons import Reason, ReasonCode
 

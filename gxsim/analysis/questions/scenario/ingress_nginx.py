@@ -6,8 +6,7 @@ from dataclasses import replace
 
 from gxsim.loader.objects import ingress_annotations as names
 from gxsim.loader.objects.ingresses import F5_CONTROLLER
-from gxsim.model.base.assumptions import NamedAssumption
-from gxsim.model.base.notes import ABOUT_PATHS, ASSUMED, NO_EFFECT, NOT_MODELLED, Note
+from gxsim.model.base.notes import ABOUT_PATHS, ASSUMED, NO_EFFECT, NOT_MODELLED, NamedAssumption, Note
 from gxsim.model.spec.request_paths import CallRetries, Path, PodRateLimit, Station, Upstream
 from gxsim.simulation.dependencies.entry_points import EntryPoint
 from gxsim.util.kernels.choices import ERROR, HTTP_500, NON_IDEMPOTENT, TIMEOUT

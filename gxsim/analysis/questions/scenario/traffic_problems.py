@@ -9,7 +9,7 @@ from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.fixes.remediation.safety import check_scale_up
 from gxsim.kube.demand.processes import ProcessLimit, find_pod_process_limit
 from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owner
-from gxsim.kube.state.pod_names import find_pods_named
+from gxsim.kube.state.selection import find_pods_named
 from gxsim.model.base.table import AnyTable, Table
 from gxsim.model.catalogue.lookup import find_software, guess_datastore
 from gxsim.model.catalogue.software import Category

@@ -34,7 +34,7 @@ from gxsim.model.k8s.operator_profile import STRIPES, Component, OperatorProfile
 from gxsim.model.k8s.replacement import REPLACES
 from gxsim.model.k8s.replica_storage import DISK_SELECTOR, NODE_SELECTOR, VOLUME_SETTINGS
 from gxsim.model.k8s.status_reports import API_SERVICE_RESOURCE, CLUSTER_OPERATOR_RESOURCE, DEPLOYMENT_LIKE_RESOURCES
-from gxsim.model.spec.impact_class import IMPACT_CLASS_ANNOTATION
+from gxsim.model.spec.model import IMPACT_CLASS_ANNOTATION
 from gxsim.util.nested_fields import field_at, list_at, mapping_at
 
 Object = Mapping[str, Any]

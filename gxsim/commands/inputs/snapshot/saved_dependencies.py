@@ -9,9 +9,9 @@ from typing import Any, Literal
 from msgspec.json import decode, encode
 
 from gxsim.kube.apiserver.admission_context import object_namespace
+from gxsim.kube.datastores.catalog import SAVED_ROLE, find_dataless_role
 from gxsim.kube.datastores.data_directory import DATA_COVERED, find_coverage
 from gxsim.kube.datastores.deciding_values import list_store_settings
-from gxsim.kube.datastores.roles import SAVED_ROLE, find_dataless_role
 from gxsim.kube.datastores.settings import Origin, SavedSettings, read_settings
 from gxsim.kube.decode.pods import decode_pod
 from gxsim.loader.objects.objects import READ_ERRORS, WORKLOADS, index_configurations, parse_service, parse_workload

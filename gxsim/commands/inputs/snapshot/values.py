@@ -24,7 +24,7 @@ from gxsim.kube.datastores.setting_syntax import find_values, resolve_text
 from gxsim.kube.decode.pods import MIRROR, parse_pre_stop
 from gxsim.kube.node_pools.consolidation import DO_NOT_DISRUPT
 from gxsim.kube.node_pools.group_scale_down import SAFE_TO_EVICT, SAFE_TO_EVICT_VOLUMES
-from gxsim.kube.state.vpc_addresses import VPC_CNI_VARIABLES
+from gxsim.kube.state.pod_addresses import VPC_CNI_VARIABLES
 from gxsim.loader.apply.storage_classes import PROVISIONER_ANNOTATIONS
 from gxsim.loader.control_plane.flags import (
     FIELDS,
@@ -60,7 +60,7 @@ from gxsim.model.k8s.node import K3S_ARGUMENTS, WITHOUT_CLOUD
 from gxsim.model.k8s.pod import SAVED_DEPENDENCIES, SAVED_STORE_SETTINGS, STORE_ANNOTATION
 from gxsim.model.k8s.replacement import REPLACES, split_replaced_names
 from gxsim.model.k8s.volume_drivers import CLASSES, DRIVERS
-from gxsim.model.spec.impact_class import IMPACT_CLASS_ANNOTATION, IMPACT_CLASSES
+from gxsim.model.spec.model import IMPACT_CLASS_ANNOTATION, IMPACT_CLASSES
 from gxsim.simulation.dependencies.cluster_dns_names import parse_service_host
 from gxsim.simulation.dependencies.proxies import CLASS_FLAG
 from gxsim.simulation.dependencies.references import (

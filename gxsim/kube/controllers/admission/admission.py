@@ -34,8 +34,8 @@ from gxsim.kube.controllers.admission.observed_admission import (
     apply_webhook_mutations,
     find_observed_denial,
 )
+from gxsim.kube.controllers.common.bad_revisions import inherit_failures
 from gxsim.kube.controllers.common.informer import TOLERANCE_S, LogCursor
-from gxsim.kube.controllers.common.inherited_failures import inherit_failures
 from gxsim.kube.controllers.common.names import REVISION_LABEL
 from gxsim.kube.controllers.volume.ephemeral_claims import AwaitedClaims, missing_ephemeral_claims
 from gxsim.kube.state import ENDPOINT_READY, NO_OWNER, PENDING, PHASE_RUNNING, ClusterState, Event, top_owner

@@ -16,6 +16,7 @@ from gxsim.kube.state.records import LogCursor
 from gxsim.kube.state.roles import has_moved_roles, pod_labels, select_by_role
 from gxsim.kube.state.selection import pods_of_templates
 from gxsim.model.k8s.cluster import PodDisruptionBudget
+from gxsim.util.grouping import group_by
 
 # Pod owners that have no scale subresource, with their resource names. A static pod is owned by its Node.
 WITHOUT_SCALE = {"DaemonSet": "daemonsets.apps", "Job": "jobs.batch", "Node": "nodes"}
@@ -109,10 +110,8 @@ def pdbs_for_labels(state: ClusterState, namespace: str, labels: Mapping[str, st
 def _pdbs_in_namespace(state: ClusterState, namespace: str) -> Sequence[PodDisruptionBudget]:
     index = state.records.get_or_create(PDBIndex)
     if index.pdbs is not state.cluster.disruption_budgets:
-        in_namespace = defaultdict[str, list[PodDisruptionBudget]](list)
-        for pdb in state.cluster.disruption_budgets:
-            in_namespace[pdb.namespace].append(pdb)
-        index.pdbs, index.in_namespace = state.cluster.disruption_budgets, in_namespace
+        index.pdbs = state.cluster.disruption_budgets
+        index.in_namespace = group_by(index.pdbs, lambda pdb: pdb.namespace)
     return index.in_namespace.get(namespace, ())
 
 

@@ -10,7 +10,7 @@ from collections.abc import Iterable
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.kube.controllers.common.informer import TOLERANCE_S, Informer
+from gxsim.kube.controllers.common.informer import TOLERANCE_S, Informer, next_tick_s
 from gxsim.kube.controllers.common.sync_offsets import SyncOffsets
 from gxsim.kube.controllers.node.lease import Leases
 from gxsim.kube.controllers.node.taint_eviction import no_execute_taints
@@ -164,11 +164,7 @@ class NodeLifecycle:
 
     def _next_pass_s(self, time_s: float) -> float:
         """Return the time of the first monitor pass at or after *time_s*."""
-        if math.isinf(time_s):
-            return time_s
-        period_s = self.control_plane.node_monitor_period_s
-        passes = math.ceil((time_s - TOLERANCE_S - self.seen.first_pass_s) / period_s)
-        return self.seen.first_pass_s + passes * period_s
+        return float(next_tick_s(self.seen.first_pass_s, self.control_plane.node_monitor_period_s, time_s))
 
     def _probed_s(self, now: float) -> NDArray[np.float64]:
         """Return when a pass first saw each node's last renewal, with shape (nodes,).

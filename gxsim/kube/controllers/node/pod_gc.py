@@ -8,7 +8,7 @@ import math
 import numpy as np
 
 from gxsim.kube.controllers.common.deletion import remove_pod
-from gxsim.kube.controllers.common.informer import TOLERANCE_S, Informer
+from gxsim.kube.controllers.common.informer import TOLERANCE_S, Informer, next_tick_s
 from gxsim.kube.state import PHASE_FAILED, PHASE_RUNNING, READY, ClusterState, Event
 from gxsim.kube.state.control_plane import PodGCState
 from gxsim.kube.state.records import LogCursor, NodeLogCursor
@@ -117,8 +117,7 @@ class PodGC:
 
     def _next_pass_s(self, time_s: float) -> float:
         """Return the time of the first pass at or after *time_s*."""
-        first_s, period_s = self._seen.first_pass_s, self.control_plane.pod_gc_period_s
-        return first_s + math.ceil((time_s - TOLERANCE_S - first_s) / period_s) * period_s
+        return float(next_tick_s(self._seen.first_pass_s, self.control_plane.pod_gc_period_s, time_s))
 
     def _collect_orphans(self, state: ClusterState, now: float) -> bool:
         """Force-delete the pods of deleted nodes once their quarantine has passed."""

@@ -71,11 +71,6 @@ def plan_copy_eviction(state: ClusterState, pod: int, providers: Providers | Non
     )
 
 
-def find_last_copies(state: ClusterState, pod: int) -> tuple[str, ...]:
-    """Return the PVCs whose copies keep the PDB of *pod* in place."""
-    return plan_copy_eviction(state, pod).pvcs
-
-
 class _DrainedNode:
     """Applies the *policy* of *group* to the copies on the node *name*, and collects their moves in ``moved``."""
 

@@ -126,7 +126,7 @@ def can_fail_over(state: ClusterState, group: ManagedGroup, node: int) -> bool:
         return False
     if operator_pods is None or not role.failover.needs_operator:
         return True
-    return any(_is_serving(state, pod) and state.pod_node[pod] != node for pod in operator_pods)
+    return any(state.is_serving(pod) and state.pod_node[pod] != node for pod in operator_pods)
 
 
 def is_deleted_on_cordon(state: ClusterState, group: ManagedGroup) -> bool:
@@ -139,7 +139,7 @@ def is_deleted_on_cordon(state: ClusterState, group: ManagedGroup) -> bool:
 
 def _has_failed(state: ClusterState, leader: int, failover: Failover) -> bool:
     if failover.detection == LOCK:
-        return bool(state.pod_terminating[leader]) or not _is_serving(state, leader)
+        return bool(state.pod_terminating[leader]) or not state.is_serving(leader)
     return not is_available(state, leader)
 
 
@@ -148,8 +148,4 @@ def _can_hear_deletion(state: ClusterState, pod: int) -> bool:
 
 
 def _can_lead(state: ClusterState, pod: int) -> bool:
-    return is_available(state, pod) and _is_serving(state, pod)
-
-
-def _is_serving(state: ClusterState, pod: int) -> bool:
-    return bool(state.are_serving(np.array([pod], np.intp))[0])
+    return is_available(state, pod) and state.is_serving(pod)

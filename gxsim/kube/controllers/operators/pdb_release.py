@@ -5,7 +5,7 @@ from collections.abc import Sequence
 import numpy as np
 
 from gxsim.kube.controllers.disruption.pdb import pdbs_for_pod
-from gxsim.kube.controllers.operators.copy_eviction import Providers, find_last_copies, plan_copy_eviction
+from gxsim.kube.controllers.operators.copy_eviction import Providers, plan_copy_eviction
 from gxsim.kube.controllers.operators.failover import find_standby, is_deleted_on_cordon
 from gxsim.kube.controllers.operators.migration import can_migrate
 from gxsim.kube.state import PHASE_RUNNING, ClusterState
@@ -108,5 +108,5 @@ def is_released_on_cordon(state: ClusterState, pod: int) -> bool:
         avoid = {int(state.pod_node[pod]), *np.flatnonzero(state.unschedulable).tolist()}
         return find_standby(state, group, pod, avoid=avoid) is not None or is_deleted_on_cordon(state, group)
     if pdbs and pdbs.release == AFTER_DETACH:
-        return not find_last_copies(state, pod)
+        return not plan_copy_eviction(state, pod).pvcs
     return pdbs is not None and pdbs.release == BY_FAILURE_DOMAIN and pod in _find_open_domain(state, group)

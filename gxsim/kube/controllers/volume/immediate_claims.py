@@ -3,9 +3,14 @@
 PVCs that are unbound in a snapshot stay unbound, because something that the input does not show is blocking them.
 """
 
-from gxsim.kube.scheduler.free_volumes import can_bind
-from gxsim.kube.scheduler.volume_topology import selector_from_labels, topology_keys
-from gxsim.kube.scheduler.volumes import NO_PROVISIONER, bind_claim, new_volume
+from gxsim.kube.scheduler.volumes import (
+    NO_PROVISIONER,
+    bind_claim,
+    can_bind,
+    new_volume,
+    selector_from_labels,
+    topology_keys,
+)
 from gxsim.kube.state import ClusterState
 from gxsim.model.k8s.cluster import Claim, StorageClass, Volume
 from gxsim.model.k8s.node import HOSTNAME

@@ -14,6 +14,7 @@ from gxsim.kube.state import PHASE_RUNNING, ClusterState, Event, Owner
 from gxsim.kube.state.control_plane import ControlPlaneStatus
 from gxsim.kube.state.ownership import children_of
 from gxsim.kube.state.workloads import RolloutProgress, Rollouts
+from gxsim.model.k8s.cluster import Workload
 from gxsim.model.k8s.control_plane import ControlPlane
 
 # API writes between two rollout steps (rolloutRolling). Scaling down writes the ReplicaSet. After scaling up, the
@@ -195,12 +196,8 @@ class Deployment:
     ) -> bool:
         """Distribute a replica change during a rollout among the ReplicaSets in proportion to their size (scale)."""
         controller = state.owners[deployment]
-        surge, _ = resolve_fenceposts(
-            controller.replicas, controller.workload.max_surge, controller.workload.max_unavailable
-        )
-        surge_before, _ = resolve_fenceposts(
-            previous_replicas, controller.workload.max_surge, controller.workload.max_unavailable
-        )
+        surge, _ = resolve_fenceposts(controller.replicas, controller.workload)
+        surge_before, _ = resolve_fenceposts(previous_replicas, controller.workload)
         allowed = controller.replicas + surge if controller.replicas else 0
         active = [rs for rs in replica_sets if state.owners[rs].replicas]
         to_add = allowed - sum(state.owners[rs].replicas for rs in active)
@@ -230,10 +227,7 @@ class Deployment:
             return False
         if new is None and (new := self._create_replica_set(state, deployment, now)) is None:
             return False
-        if state.owners[new].replicas != state.owners[deployment].replicas:
-            state.scale(new, state.owners[deployment].replicas)
-            return True
-        return False
+        return self._match_replicas(state, deployment, new)
 
     def _rolling_update(self, state: ClusterState, deployment: int, new: int, old: Sequence[int], now: float) -> bool:
         """Run one RollingUpdate step, which scales the new ReplicaSet up or else the old ones down."""
@@ -256,9 +250,7 @@ class Deployment:
     def _scale_up(self, state: ClusterState, deployment: int, new: int, old: Sequence[int], now: float) -> bool:
         """Scale the new ReplicaSet toward the desired replicas, as far as maxSurge allows."""
         controller = state.owners[deployment]
-        surge, _ = resolve_fenceposts(
-            controller.replicas, controller.workload.max_surge, controller.workload.max_unavailable
-        )
+        surge, _ = resolve_fenceposts(controller.replicas, controller.workload)
         total = sum(state.owners[rs].replicas for rs in (new, *old))
         current = state.owners[new].replicas
         desired = controller.replicas if current > controller.replicas else current
@@ -273,9 +265,7 @@ class Deployment:
     def _scale_down(self, state: ClusterState, deployment: int, new: int, old: Sequence[int], now: float) -> bool:
         """Scale down the old ReplicaSets, unhealthy pods first, within maxUnavailable (reconcileOldReplicaSets)."""
         controller = state.owners[deployment]
-        _, unavailable = resolve_fenceposts(
-            controller.replicas, controller.workload.max_surge, controller.workload.max_unavailable
-        )
+        _, unavailable = resolve_fenceposts(controller.replicas, controller.workload)
         min_available = controller.replicas - unavailable
         available = {rs: self._count_available(state, rs, deployment, now) for rs in (new, *old)}
         total = sum(state.owners[rs].replicas for rs in (new, *old))
@@ -353,13 +343,13 @@ def _round_half_away(amount: float) -> int:
     return math.floor(abs(amount) + 0.5) * (1 if amount >= 0 else -1)
 
 
-def resolve_fenceposts(replicas: int, max_surge: int | str, max_unavailable: int | str) -> tuple[int, int]:
+def resolve_fenceposts(replicas: int, workload: Workload) -> tuple[int, int]:
     """Resolve maxSurge (rounded up) and maxUnavailable (rounded down) to pod counts (ResolveFenceposts).
 
     If both are 0, maxUnavailable becomes 1.
     """
-    surge = resolve_int_or_percent(max_surge, replicas, math.ceil)
-    unavailable = resolve_int_or_percent(max_unavailable, replicas, math.floor)
+    surge = resolve_int_or_percent(workload.max_surge, replicas, math.ceil)
+    unavailable = resolve_int_or_percent(workload.max_unavailable, replicas, math.floor)
     return (surge, 1) if surge == unavailable == 0 else (surge, min(unavailable, replicas))
 
 

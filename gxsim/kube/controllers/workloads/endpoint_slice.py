@@ -46,7 +46,7 @@ class EndpointSlice:
             endpoint = _endpoint(state, pod)
             if endpoint != state.pod_endpoint[pod] and self._is_behind_service(state, int(state.pod_template[pod])):
                 state.publish(pod, endpoint)
-        return False  # No other controller reacts to endpoints.
+        return False
 
     def due(self, state: ClusterState, now: float) -> float:
         return math.inf

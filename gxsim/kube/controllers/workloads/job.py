@@ -2,8 +2,9 @@
 
 import math
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, field, replace
 from itertools import islice
+from typing import ClassVar
 
 from msgspec import Struct
 
@@ -22,11 +23,10 @@ from gxsim.kube.controllers.workloads.job_counts import (
     replaces_only_failed,
     track_job_pod,
 )
-from gxsim.kube.controllers.workloads.job_queue import BATCH_PERIOD_S, MAX_RETRY_S, JobQueue
 from gxsim.kube.controllers.workloads.replica_set import is_active, new_replica, next_pod_name
 from gxsim.kube.state import NO_OWNER, PENDING, PHASE_RUNNING, PHASE_SUCCEEDED, ClusterState, Event
 from gxsim.kube.state.idle_retries import SkippedRetries
-from gxsim.kube.state.records import copy_record
+from gxsim.kube.state.records import CONTROLLERS, LogCursor, copy_record
 from gxsim.kube.state.workloads import Jobs, JobStatus
 from gxsim.model.k8s.cluster import Workload
 from gxsim.model.k8s.control_plane import ControlPlane
@@ -37,6 +37,9 @@ PodRank = tuple[tuple[float, ...], str, int]
 NO_INDEX = -1
 # The Job and then its pod, or after a restart its status and then the finalizers (trackJobStatusAndRemoveFinalizers).
 FIRST_WRITES = 2
+# SyncJobBatchPeriod, DefaultJobApiBackOff and MaxJobApiBackOff in pkg/controller/job/job_controller.go
+BATCH_PERIOD_S = 1.0
+RETRY_S, MAX_RETRY_S = 1.0, 60.0
 
 
 class Job:
@@ -457,3 +460,61 @@ def _counts(state: ClusterState, status: JobStatus, pods: Sequence[int]) -> tupl
     running = sum(bool(state.pod_phase[pod] <= PHASE_RUNNING) for pod in pods)
     ready = sum(bool(state.pod_ready[pod]) for pod in active)
     return len(active), ready, running - len(active), status.succeeded, status.failed
+
+
+@dataclass(slots=True)
+class JobQueue:
+    """State record of the Job controller's work queue. Each Job is queued once, for its earliest time.
+
+    A changed Job syncs immediately, and a changed pod syncs its Job after a batch period. Source:
+    enqueueSyncJobImmediately, enqueueSyncJobBatched and enqueueSyncJobWithDelay in job_controller.go.
+    """
+
+    process: ClassVar[str] = CONTROLLERS
+    pods: LogCursor = field(default_factory=LogCursor)
+    owners: LogCursor = field(default_factory=LogCursor)
+    due_s: dict[int, float] = field(default_factory=dict)
+    failures: dict[int, int] = field(default_factory=dict)  # Consecutive syncs in which a pod was rejected.
+    # The last rejection, once the back-off is at its maximum.
+    failure_events: dict[int, Event] = field(default_factory=dict)
+    # The pod counts last written to the status, and when.
+    written: dict[int, tuple[tuple[int, ...], float]] = field(default_factory=dict)
+
+    def add(self, job: int, time_s: float) -> None:
+        """Sync *job* at *time_s*, unless it is already queued for an earlier time."""
+        self.due_s[job] = min(time_s, self.due_s.get(job, math.inf))
+
+    def add_batched(self, job: int, now: float) -> None:
+        """Sync *job* after the batch period, or with the batch started by its last status write.
+
+        The sync that follows a status write has nothing to do unless a pod changed, so it is queued only here.
+        """
+        open_s = self.written.get(job, ((), -math.inf))[1] + BATCH_PERIOD_S
+        self.add(job, open_s if open_s > now + TOLERANCE_S else now + BATCH_PERIOD_S)
+
+    def write(self, job: int, counts: tuple[int, ...], now: float) -> None:
+        """Record a status write if the pod *counts* of *job* have changed."""
+        if job not in self.written or self.written[job][0] != counts:
+            self.written[job] = counts, now
+
+    def retry(self, job: int, now: float, event: Event | None) -> None:
+        """Requeue *job* with exponential back-off after the rejection in *event*."""
+        failures = self.failures.get(job, 0)
+        self.failures[job] = failures + 1
+        backoff_s = min(MAX_RETRY_S, RETRY_S * 2.0 ** min(failures, 60))
+        self.add(job, now + backoff_s)
+        if event and self.due_s[job] == now + MAX_RETRY_S:
+            self.failure_events[job] = event
+
+    def take(self, now: float) -> list[int]:
+        """Dequeue and return the Jobs that are due."""
+        jobs = [job for job, time_s in self.due_s.items() if time_s <= now + TOLERANCE_S]
+        for job in jobs:
+            del self.due_s[job]
+            self.failure_events.pop(job, None)
+        return jobs
+
+    def forget(self, job: int) -> None:
+        """Drop the back-off and status of a finished or deleted *job*."""
+        self.failures.pop(job, None)
+        self.written.pop(job, None)

@@ -8,7 +8,7 @@ from functools import cached_property
 import numpy as np
 
 from gxsim.kube.state import NO_OWNER, Event, Owner
-from gxsim.kube.state.object_history import OwnerSpec
+from gxsim.kube.state.timeline import OwnerSpec
 from gxsim.monitoring.base.exporter import ExposedSeries
 from gxsim.monitoring.base.run import MonitoredRun
 from gxsim.monitoring.base.signals import Signal, all_of, since, step_signal

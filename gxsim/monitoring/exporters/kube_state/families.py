@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.kube.state.object_history import PolicySnapshot
+from gxsim.kube.state.timeline import PolicySnapshot
 from gxsim.monitoring.base.exporter import ExposedSeries
 from gxsim.monitoring.base.run import MonitoredRun
 from gxsim.monitoring.base.signals import ABSENT, ALWAYS, NEVER, Signal, combine, constant, step_signal

@@ -18,8 +18,8 @@ from gxsim.kube.controllers.disruption.pdb import (
     uses_controller_scale,
 )
 from gxsim.kube.state import NO_OWNER
-from gxsim.kube.state.object_history import PolicySnapshot
 from gxsim.kube.state.ownership import top_owner
+from gxsim.kube.state.timeline import PolicySnapshot
 from gxsim.model.k8s.cluster import Claim, PodDisruptionBudget
 from gxsim.model.k8s.hpa import AVERAGE_VALUE, UTILIZATION, VALUE, HorizontalPodAutoscaler
 from gxsim.monitoring.base.exporter import ExposedSeries

@@ -10,8 +10,7 @@ import numpy as np
 
 from gxsim.kube.controllers.admission.node_name import selects_node
 from gxsim.kube.controllers.common.names import REVISION_LABEL, revision_name
-from gxsim.kube.controllers.workloads.daemon_rollout import pod_revision_hash
-from gxsim.kube.controllers.workloads.daemon_set import daemon_tolerations
+from gxsim.kube.controllers.workloads.daemon_set import daemon_tolerations, pod_revision_hash
 from gxsim.kube.controllers.workloads.deployment import find_new_replica_set, resolve_fenceposts
 from gxsim.kube.controllers.workloads.stateful_set import revision_label
 from gxsim.kube.state import Owner
@@ -89,7 +88,7 @@ def _rolling_update_bounds(owner: Owner) -> tuple[int, int] | None:
     """Return maxSurge and maxUnavailable as numbers of pods, or None for the Recreate strategy."""
     workload = owner.workload
     is_rolling = workload.update_strategy != "Recreate"
-    return resolve_fenceposts(owner.replicas, workload.max_surge, workload.max_unavailable) if is_rolling else None
+    return resolve_fenceposts(owner.replicas, workload) if is_rolling else None
 
 
 def _progressing_reason(deployment: WorkloadHistory) -> Signal:

@@ -8,7 +8,7 @@ import numpy as np
 from gxsim.kube.controllers.node.node_lifecycle import LEASE_NOT_NEWER
 from gxsim.kube.controllers.node.taint_eviction import toleration_s
 from gxsim.kube.kubelet.image_pulls import NO_REGISTRY
-from gxsim.kube.kubelet.wiped_disks import FAILED_MOUNT
+from gxsim.kube.kubelet.node_local_data import FAILED_MOUNT
 from gxsim.kube.state import PENDING, READY, Event
 from gxsim.kube.state.columns import NOT_CREATED, REPLICA_SET_CREATE_ERROR
 from gxsim.kube.state.lost_disks import DIRECTORY_LOST, DISK_LOST

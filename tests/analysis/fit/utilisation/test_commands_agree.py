@@ -9,7 +9,7 @@ import gxsim
 from gxsim.analysis.fit.utilisation.meter import LoadMeter
 from gxsim.analysis.fixes.edits.revisions import apply_changes
 from gxsim.analysis.inputs.case import with_settled_hpas
-from gxsim.kube.demand.cpu_times import build_demand_with_requests
+from gxsim.kube.demand.workloads import build_demand_with_requests
 from gxsim.model.base.notes import GapReason
 from tests.support import builders as b
 from tests.support.cases.loads import DESCRIPTIONS, cluster, describe, service, traffic

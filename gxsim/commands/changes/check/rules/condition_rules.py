@@ -20,8 +20,18 @@ from gxsim.kube.kubelet.storage_limits import STORAGE, ephemeral_storage_limit
 from gxsim.kube.state import ClusterState
 from gxsim.loader.source_locations import ObjectField
 from gxsim.model.k8s.cluster import Workload, explain_held_back
-from gxsim.model.k8s.conditions import EVICTED, FAILING, HPA, NODE, BadCondition, ReportedCondition
-from gxsim.model.k8s.eviction_message import OWN_LIMITS, EvictionCause, KubeletEviction, parse_eviction_message
+from gxsim.model.k8s.conditions import (
+    EVICTED,
+    FAILING,
+    HPA,
+    NODE,
+    OWN_LIMITS,
+    BadCondition,
+    EvictionCause,
+    KubeletEviction,
+    ReportedCondition,
+    parse_eviction_message,
+)
 from gxsim.model.k8s.pod import Pod, PodTemplate
 from gxsim.model.k8s.status_reports import StatusReport, Trouble
 from gxsim.util.units import counted, human_duration, listed

@@ -9,8 +9,7 @@ from gxsim.commands.changes.review.base.change import ReviewedChange
 from gxsim.commands.changes.review.base.inspection import Inspection
 from gxsim.commands.changes.review.findings import ERROR, WARNING, Finding
 from gxsim.kube.state import ClusterState
-from gxsim.model.base.assumptions import NamedAssumption
-from gxsim.model.base.notes import ASSUMED, Note
+from gxsim.model.base.notes import ASSUMED, NamedAssumption, Note
 from gxsim.model.k8s.names import split_key
 from gxsim.simulation.storage.replica_disks import GIB, NewVolume, ReplicaDisks
 from gxsim.util.units import counted, human_bytes, listed

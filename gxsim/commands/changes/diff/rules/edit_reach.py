@@ -35,8 +35,7 @@ from gxsim.kube.apiserver.apply import apply_manifest
 from gxsim.kube.apiserver.defaulting import default_fields
 from gxsim.kube.apiserver.pod_references import find_references, referenced_name
 from gxsim.kube.datastores.deciding_values import read_deciding_values
-from gxsim.kube.kubelet.image_disk import explain_disk_shortage, find_fillable_disks
-from gxsim.kube.kubelet.image_pulls import Images
+from gxsim.kube.kubelet.image_pulls import Images, explain_disk_shortage, find_fillable_disks
 from gxsim.kube.kubelet.node_local_data import host_paths
 from gxsim.kube.state import PENDING
 from gxsim.loader.case import Case

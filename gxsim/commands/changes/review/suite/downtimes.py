@@ -27,7 +27,7 @@ from gxsim.analysis.questions.drain.targets import judge_upgrade
 from gxsim.commands.changes.review.base.change import ClusterView
 from gxsim.commands.changes.review.base.failure_causes import format_downtime
 from gxsim.commands.changes.review.findings import CLUSTER, Key
-from gxsim.kube.kubelet.start_evidence import ASSUMED_START_S
+from gxsim.kube.kubelet.pod_timing import ASSUMED_START_S
 from gxsim.model.spec.suite import WRITES_LOST, Disruption
 from gxsim.simulation.dependencies.graph import SERVICE
 from gxsim.simulation.reasons import brief_text

@@ -146,7 +146,7 @@ def _min_available(subject: AuditSubject, workload: Workload) -> MinAvailable:
     if workload.update_strategy == "Recreate":
         max_unavailable = replicas
     elif workload.kind == "Deployment":
-        max_unavailable = resolve_fenceposts(replicas, workload.max_surge, workload.max_unavailable)[1]
+        max_unavailable = resolve_fenceposts(replicas, workload)[1]
     elif subject.case.model.control_plane.max_unavailable_stateful_set:
         max_unavailable = max(1, resolve_int_or_percent(workload.max_unavailable, replicas, math.floor))
     else:

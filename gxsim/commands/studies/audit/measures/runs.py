@@ -20,8 +20,7 @@ from gxsim.commands.studies.audit.measures.selection import (
 from gxsim.commands.studies.audit.quantities import DURATION, NUMBER, SHARE, TEXT
 from gxsim.commands.studies.audit.subject import AuditSubject
 from gxsim.errors import ExpectationError
-from gxsim.kube.kubelet.pod_timing import PodLifecycles
-from gxsim.kube.kubelet.start_evidence import StartEvidence, find_start_evidence
+from gxsim.kube.kubelet.pod_timing import PodLifecycles, StartEvidence, find_start_evidence
 from gxsim.kube.state import pod_top_owner
 from gxsim.model.spec import expectation
 from gxsim.simulation.results.pods import PODS

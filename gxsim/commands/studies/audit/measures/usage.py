@@ -23,7 +23,7 @@ from gxsim.commands.studies.audit.measures.selection import (
 from gxsim.commands.studies.audit.quantities import SHARE, format_amount
 from gxsim.commands.studies.audit.source_lines import entry_lines
 from gxsim.commands.studies.audit.subject import AuditSubject
-from gxsim.kube.demand.loaded_usage import LoadedUsage
+from gxsim.kube.demand.workloads import LoadedUsage
 from gxsim.loader.nodes.unknown_sizes import has_made_up_size
 from gxsim.model.k8s.metrics import MEASURED, TAKE_USAGE, HostUsage, Usage
 from gxsim.model.spec.model import find_host_usage

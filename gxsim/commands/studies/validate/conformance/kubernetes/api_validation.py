@@ -13,12 +13,12 @@ from gxsim.commands.studies.validate.conformance.base.record import (
     RecordingFamily,
     RecordingFormat,
 )
-from gxsim.kube.apiserver import merge_patch
 from gxsim.kube.apiserver.admission import StatusError, admit, invalid_error
 from gxsim.kube.apiserver.admission_context import AdmissionContext, object_name
 from gxsim.kube.apiserver.decoding import find_decoding_errors, read_json
 from gxsim.kube.apiserver.defaulting import default_and_mutate, default_fields
 from gxsim.kube.apiserver.kinds import KINDS, lookup_kind
+from gxsim.kube.apiserver.merge import apply_merge_patch
 from gxsim.kube.apiserver.validate import validate_object
 from gxsim.kube.apiserver.validation.updates import update_violations
 
@@ -93,7 +93,7 @@ def _simulate_create(case: ValidationCase) -> StatusError | None:
 def _simulate_patch(base: Object, patch: Object) -> StatusError | None:
     """Simulate a merge *patch* of *base*. Return its rejection, or None if it is accepted."""
     old = default_and_mutate(_in_namespace(base), _CONTEXT)
-    merged = merge_patch.apply_merge_patch(old, patch)
+    merged = apply_merge_patch(old, patch)
     if object_name(merged) != object_name(old):
         message = (
             f"the name of the object ({object_name(merged)}) does not match the name on the URL ({object_name(old)})"

@@ -36,7 +36,7 @@ from gxsim.commands.studies.validate.conformance.kubernetes.failures_replay impo
     timed_actions,
     unsupported_actions,
 )
-from gxsim.kube.controllers.workloads.job_queue import BATCH_PERIOD_S
+from gxsim.kube.controllers.workloads.job import BATCH_PERIOD_S
 from gxsim.kube.state import (
     ENDPOINT_NOT_READY,
     ENDPOINT_READY,

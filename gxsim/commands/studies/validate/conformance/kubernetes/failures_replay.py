@@ -24,7 +24,7 @@ from gxsim.commands.studies.validate.conformance.kubernetes.failures_cluster imp
     timing_from_annotations,
     workload_name,
 )
-from gxsim.kube.apiserver.merge_patch import apply_merge_patch
+from gxsim.kube.apiserver.merge import apply_merge_patch
 from gxsim.kube.controllers.common.deletion import EVICTION_WRITES, delete_pod
 from gxsim.kube.controllers.common.sync_offsets import SyncOffsets
 from gxsim.kube.controllers.disruption.pdb import CurrentPDBs
