@@ -150,12 +150,16 @@ def _list_plan_problems(result: Sizing) -> Iterator[CapacityProblem]:
         title, lead = "The plan: too little CPU for the usage", _describe_new_overloads(result, overloads)
         yield CapacityProblem(keys, Verdict.AT_RISK, title, join_sentences(why), lead)
     elif not verification.added and (missed := verification.names_with(Status.VIOLATED)):
-        names, why = _name(missed), "The target is missed with or without this plan."
-        lead = f"The recovery target of {names} is missed already."
-        yield CapacityProblem(keys, verification.verdict, f"{names}: recovery target missed already", why, lead)
+        yield _describe_missed_target(_name(missed), verification.verdict)
     elif problem := _describe_problem(verification):
         outcome = "is not known to be safe" if verification.verdict is Verdict.UNKNOWN else "is not safe"
         yield CapacityProblem(keys, verification.verdict, f"The plan: {outcome}", problem, problem)
+
+
+def _describe_missed_target(names: str, harm: Verdict) -> CapacityProblem:
+    title, why = f"{names}: recovery target missed already", "The target is missed with or without this plan."
+    lead = f"The recovery target of {names} is missed already."
+    return CapacityProblem((SizeConcern.VERIFICATION,), harm, title, why, lead)
 
 
 def _describe_order(result: Sizing) -> CapacityProblem:
