@@ -19,7 +19,7 @@ from gxsim.analysis.fit.displaced_pods import belongs_to_node
 from gxsim.analysis.fixes.edits.stand_ins import find_original, is_stand_in
 from gxsim.kube.controllers.admission.node_name import selects_node
 from gxsim.kube.scheduler.plugins.taint_toleration import first_untolerated
-from gxsim.kube.state import CPU, MEMORY, ClusterState, pod_workload_key, top_owner
+from gxsim.kube.state import CPU, MEMORY, ClusterState, pod_workload_key, pod_workload_kind, top_owner
 from gxsim.loader.case import Case
 from gxsim.loader.node_pools.membership import find_pools, name_pools
 from gxsim.loader.nodes.cloned_nodes import new_node_like
@@ -34,12 +34,13 @@ MIN_SAVING = 0.1  # assumed: a smaller share of a plan is not worth evicting pod
 class PreemptionSaving(NamedTuple):
     """If the pods of ``workloads`` may preempt others, the nodes ``by_shape`` suffice in place of ``planned`` nodes.
 
-    The keys of ``by_shape`` are values of ``--add-node``.
+    The keys of ``by_shape`` are values of ``--add-node``. The ``daemon_sets`` must get the higher priority too.
     """
 
     workloads: tuple[str, ...]
     planned: int
     by_shape: Mapping[str, int]
+    daemon_sets: tuple[str, ...] = ()
 
     @property
     def nodes(self) -> int:
@@ -63,7 +64,7 @@ def find_large_workloads(state: ClusterState, new_nodes: Sequence[Node]) -> tupl
     @cache
     def measure_share(template_row: int) -> float:
         template = state.templates[template_row]
-        if not selects_node(template, node) or first_untolerated(node.taints, template.tolerations):
+        if not _can_use(template, node):
             return 0.0
         return max(template.requests.get(name, 0) / max(node.allocatable.get(name, 0), 1) for name in ("cpu", "memory"))
 
@@ -77,6 +78,28 @@ def find_large_workloads(state: ClusterState, new_nodes: Sequence[Node]) -> tupl
         return ()
     large = [workload for workload, share in shares.items() if share >= min_share]
     return tuple(sorted(large, key=lambda workload: (-shares[workload], workload)))
+
+
+def find_exposed_daemon_sets(state: ClusterState, workloads: Sequence[str]) -> tuple[str, ...]:
+    """Return the DaemonSets whose pods the *workloads* could preempt only with a higher priority.
+
+    Such a victim has no other node to go to. It stays Pending however large the gaps elsewhere are, which would undo
+    most of the saving.
+    """
+    pods = np.flatnonzero(state.pod_active).tolist()
+    preemptors = {state.template_of(pod) for pod in pods if pod_workload_key(state, pod) in workloads}
+    exposed = set()
+    for pod in state.bound_pods().tolist():
+        if pod_workload_kind(state, pod) != "DaemonSet" or not state.requests_of(pod)[[CPU, MEMORY]].any():
+            continue
+        priority, node = state.template_of(pod).priority, state.nodes[state.pod_node[pod]]
+        if any(template.priority == priority and _can_use(template, node) for template in preemptors):
+            exposed.add(pod_workload_key(state, pod))
+    return tuple(sorted(exposed))
+
+
+def _can_use(template: PodTemplate, node: Node) -> bool:
+    return selects_node(template, node) and not first_untolerated(node.taints, template.tolerations)
 
 
 def measure_pod_shares(state: ClusterState) -> NDArray[np.float64]:

@@ -4,7 +4,7 @@ import pytest
 
 import gxsim
 from gxsim.analysis.base.fix_table import Label, list_fixes, select_fixes
-from gxsim.analysis.capacity.large_pods import PreemptionSaving, find_large_workloads
+from gxsim.analysis.capacity.large_pods import PreemptionSaving, find_exposed_daemon_sets, find_large_workloads
 from gxsim.commands.capacity.size.concerns import SizeConcern
 from gxsim.commands.report.render import render
 from tests.support import builders as b
@@ -67,6 +67,33 @@ def test_forecast_counts_the_nodes_that_preemption_saves_of_two_or_more(without_
     forecast = gxsim.forecast(without_gap, growth=f"shop/web={rate}%/month", horizon_days=31)
     assert forecast.capacity.demand.preemption_saving == expected
     assert any("shop/db" in block.title for block in render(forecast).blocks) == bool(expected)
+
+
+def test_a_higher_priority_exposes_only_the_daemon_sets_that_are_its_peers_and_in_its_way():
+    in_pool = {"nodeSelector": {"pool": "data"}, "tolerations": [TAINT]}
+    objects = [
+        *NODES,
+        b.node("data", cpu="8", labels={"pool": "data"}, taints=[TAINT]),
+        b.priority_class("high", 1000),
+        b.priority_class("low", -10),
+        b.daemon_set("shop/agent", cpu="100m"),
+        b.daemon_set("shop/critical", cpu="100m", pod_spec={"priorityClassName": "high"}),
+        b.daemon_set("shop/filler", cpu="100m", pod_spec={"priorityClassName": "low"}),
+        b.daemon_set("shop/elsewhere", cpu="100m", pod_spec=in_pool),
+        b.daemon_set("shop/no-requests"),
+        b.deployment("shop/db", 1, cpu="2500m"),
+        b.deployment("shop/web", 2, cpu="500m"),
+    ]
+    assert find_exposed_daemon_sets(gxsim.place(objects).state, ["shop/db"]) == ("shop/agent",)
+
+
+def test_forecast_keeps_daemon_set_pods_from_being_preempted_and_says_so():
+    agent = b.running(b.daemon_set("shop/agent", cpu="100m"), "abc")
+    objects = b.snapshot(*NODES, *agent, *app("db", "a", "3"), *app("web", "bbbcccccc", "500m"))
+    forecast = gxsim.forecast(objects, growth="shop/web=45%/month", horizon_days=31)
+    saving = forecast.capacity.demand.preemption_saving
+    assert saving == PreemptionSaving(("shop/db",), 3, {"like=a": 1}, daemon_sets=("shop/agent",))
+    assert any("shop/agent" in fix.text for fix in list_fixes(forecast.fixes))
 
 
 def test_the_largest_pod_is_named_first():

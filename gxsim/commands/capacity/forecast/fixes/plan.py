@@ -11,6 +11,7 @@ from gxsim.analysis.base.change import Change
 from gxsim.analysis.base.fix_table import Fix, Label, Measure, MeasuredFinding
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.capacity.capacity_fixes import advise_on_path_outage, advise_on_pinned_outages
+from gxsim.analysis.capacity.large_pods import PreemptionSaving
 from gxsim.analysis.capacity.load.load_result import N_MINUS_1
 from gxsim.analysis.fixes.remediation.propose import propose_for_unrelieved_overload
 from gxsim.analysis.fixes.remediation.remedy import Remedy
@@ -73,10 +74,18 @@ def advise_on_capacity(capacity: CapacityForecast) -> Iterator[Fix]:
         text = "Raise the requests to the values that this command gives."
         yield Fix(Label.TO_DO, text, (Subject.LOW_REQUESTS,), commands=(gxsim_command("size", Option("--usage")),))
     if not isinstance(demand, LoadForecast) and (saving := demand.preemption_saving):
-        action = Remedy.HIGHER_PRIORITY.action.format(name=listed(saving.workloads, len(saving.workloads)))
-        yield Fix(Label.TO_DO, f"{action}. They can then evict other pods.", (Subject.LARGE_PODS,))
+        yield _advise_on_large_pods(saving)
     if capacity.is_survival_asked:
         yield from advise_on_pinned_outages(capacity.pinned_outages)
+
+
+def _advise_on_large_pods(saving: PreemptionSaving) -> Fix:
+    action = Remedy.HIGHER_PRIORITY.action.format(name=listed(saving.workloads, len(saving.workloads)))
+    text = f"{action}. They can then evict other pods."
+    if daemon_sets := saving.daemon_sets:
+        names = listed(daemon_sets, len(daemon_sets))
+        text += f" Give it to {names} too, because an evicted DaemonSet pod cannot move to another node."
+    return Fix(Label.TO_DO, text, (Subject.LARGE_PODS,))
 
 
 def advise_without_trial(step: PlanStep, calendar: Calendar) -> Fix:

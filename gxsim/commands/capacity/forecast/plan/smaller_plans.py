@@ -14,7 +14,7 @@ from gxsim.analysis.capacity.reserve_cuts import find_reserve_cuts
 from gxsim.analysis.capacity.reserves import Reserves
 from gxsim.analysis.capacity.spare_replicas import RedundancySaving, SpareReplicas
 from gxsim.analysis.fit.buying.buyer import Expansion, NodeBuyer, OfferMask, approach_from_below
-from gxsim.analysis.fit.buying.market import Counts
+from gxsim.analysis.fit.buying.market import Counts, weigh_nodes
 from gxsim.analysis.fit.outcomes import PendingPods
 from gxsim.commands.capacity.forecast.plan.cluster import PlannedCluster
 from gxsim.commands.capacity.forecast.plan.expansion import MonthExpansion, MonthTrial
@@ -52,6 +52,7 @@ class _BusiestMonths(Expansion):
         self._months, self._automatic = months, planner.count_purchases(StepKind.AUTOSCALE)
         self._is_small = planner.cluster.is_small
         self.planned = planner.count_purchases(StepKind.NODES)
+        self.costs = weigh_nodes([entry.offer.node for entry in planner.cluster.offers])
 
     def build_buyer(self, reserves: Reserves) -> NodeBuyer:
         """Return a buyer that chooses among the ``planned`` nodes, and keeps the *reserves*."""
@@ -60,7 +61,7 @@ class _BusiestMonths(Expansion):
         if reserves:
             for trial in self.try_mix(self.planned):
                 cuts += find_reserve_cuts(market, reserves, trial.scheduled, self.planned)
-        return NodeBuyer(self, market, np.ones(len(self.planned)), cuts, is_exact=self._is_small)
+        return NodeBuyer(self, market, self.costs, cuts, is_exact=self._is_small)
 
     def try_mix(self, counts: Counts) -> list[MonthTrial]:
         return [month.try_mix(self._with_automatic(counts)) for month in self._months]
@@ -81,13 +82,13 @@ def find_preemption_saving(
 ) -> PreemptionSaving | None:
     """Return those purchases of *planner* that suffice for all *clusters*, in which the *workloads* may preempt.
 
-    Return None if that saves little.
+    Return None if that saves little of their cost.
     """
     months = [planner.expand_month(cluster, is_thorough=True, skips_autoscaled=True) for cluster in clusters]
     busiest = _BusiestMonths(planner, months)
     buyer = busiest.build_buyer(reserves)
     counts = buyer.trim(buyer.reduce(busiest.planned, choose_step=approach_from_below))
-    if not is_worth_preempting(sum(busiest.planned), sum(counts)):
+    if not is_worth_preempting(float(busiest.costs @ busiest.planned), float(busiest.costs @ counts)):
         return None
     by_shape = Counter[str]()
     for offer, count in zip(months[0].market.offers, counts, strict=True):
