@@ -108,6 +108,7 @@ def subject(request, tmp_path_factory):
 # Related inputs
 
 
+@pytest.mark.slow
 def test_the_order_of_objects_changes_nothing(subject):
     shuffled = random.Random(1).sample(subject.objects, len(subject.objects))
     other = survive(b.write_list("shuffled.json", shuffled))

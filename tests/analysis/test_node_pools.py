@@ -71,6 +71,7 @@ def test_an_unknown_limit_gives_an_unknown_verdict(write):
     assert gxsim.whatif(path, scale="api=3").verdict is Verdict.UNKNOWN
 
 
+@pytest.mark.slow
 def test_a_drain_does_not_call_an_outage_permanent_if_the_limit_is_unknown(write):
     plan = gxsim.drain(write(*NODES, *APPS), "a", with_range=False, advise=False)
     assert {outcome for _, outcome in outcomes(plan) if outcome.startswith("down")} == {"down for an unknown time"}

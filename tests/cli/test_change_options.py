@@ -37,6 +37,7 @@ def test_yaml_is_read_unless_the_field_takes_a_string(manifest, path, text, valu
     assert parse_value(text, Document(manifest, "cluster.yaml"), parse_field_path(path)) == value
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "command", [["quorum"], ["check"], ["forecast", "--growth", "5%/month"]], ids=lambda words: words[0]
 )
@@ -52,6 +53,7 @@ def test_a_command_answers_for_the_changed_cluster(tmp_path, command):
         assert "ok" == before["verdict"] != after["verdict"]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("zone", "exit_code"), [("x", 1), ("y", 0)])
 def test_a_namespace_does_not_apply_to_the_nodes_of_a_zone(tmp_path, zone, exit_code):
     nodes = [builders.node("large", cpu="8", zone="x"), builders.node("small", cpu="4", zone="y")]

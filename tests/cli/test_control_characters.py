@@ -68,6 +68,7 @@ def test_markdown_shows_names_as_they_are_written(text: str, written: str) -> No
     assert escape_markdown(text) == written
 
 
+@pytest.mark.slow
 def test_a_spreadsheet_runs_no_name(scenario: str, tmp_path: Path) -> None:
     done = CliRunner().invoke(app, ["run", scenario, "--out", str(tmp_path), "--no-report"])
     assert done.exit_code == 0, done.output

@@ -39,6 +39,7 @@ def test_the_options_of_the_pointer_list_every_name(ask, command):
     assert find_names(ask(f"{command} {words}")) == NAMES
 
 
+@pytest.mark.slow
 def test_a_node_selector_shows_the_same_risks_as_the_name_of_its_node(ask):
     assert find_names(ask("lose -l size=large --no-advise")) == find_names(ask(LOSE)) != NAMES
 

@@ -56,6 +56,7 @@ def test_rates_of_ones_own_are_tried_instead_of_those_around_the_capacity(quiet:
     assert {"ledger", "ledger_latency", "ledger_peers", "ledger_clients"} <= set(tables)
 
 
+@pytest.mark.slow
 def test_a_model_without_a_ledger_is_refused(tmp_path: Path) -> None:
     path = tmp_path / "bare.yaml"
     path.write_text(QUIET.replace("FOLDER", str(ROOT / "scenarios")).replace("  model: ", "  # model: "))

@@ -21,6 +21,7 @@ def run(tmp_path):
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "is_blocked"), [("shop/deploy/web", False), ("shop/web", False), ("deploy/web", True)]
 )

@@ -136,6 +136,7 @@ def test_no_output_file_replaces_a_manifest_of_the_input(command: str) -> None:
     assert protected_file(command) == "cluster.yaml"
 
 
+@pytest.mark.slow
 def test_a_report_in_an_input_folder_is_written_again() -> None:
     assert [protected_file("check -f . --fail-on never --code-quality report.json") for _ in range(2)] == ["", ""]
 

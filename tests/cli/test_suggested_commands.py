@@ -88,11 +88,13 @@ def test_every_suggested_command_runs_and_none_is_plain_text(ask, line):
         assert step.purpose
 
 
+@pytest.mark.slow
 def test_plain_text_is_found_but_not_the_options_of_other_programs():
     assert find_plain_commands("Run gxsim size, or add --runs 2.") == ["gxsim size", "--runs"]
     assert find_plain_commands("gxsim simulates it. Raise --quota-backend-bytes.") == []
 
 
+@pytest.mark.slow
 def test_every_option_in_the_source_exists():
     """This covers the rare sentences too, which no example reaches."""
     unknown = []

@@ -66,6 +66,7 @@ def test_no_format_has_a_made_up_size(command, file):
         assert [name for name, cells in table["columns"].items() if SIZE_COLUMN.search(name) and any(cells)] == []
 
 
+@pytest.mark.slow
 def test_the_size_of_a_known_node_is_still_shown():
     cluster = gxsim.cluster("one-known.json")
     assert cluster.nodes["allocatable_cpu_milli"].isna().tolist() == [True, True, False]

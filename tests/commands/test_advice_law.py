@@ -134,6 +134,7 @@ def test_the_cause_is_named_and_the_fix_ends_the_harm(name, command, tmp_path):
         assert not HARM.search(after.partition("\n")[0] if command.startswith("whatif") else after), screen + after
 
 
+@pytest.mark.slow
 def test_a_drain_that_strands_a_zonal_volume_needs_a_node_and_no_migration(tmp_path):
     advice = read_advice(ask("drain a", PLANTS["zonal volume"].objects, tmp_path))
     assert advice.startswith("Fix: Add a node like a")

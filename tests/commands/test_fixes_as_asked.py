@@ -79,6 +79,7 @@ def test_an_on_demand_node_that_a_capacity_type_selects_crashes():
     assert [target.is_reclaimed for target in result.targets] == [False]
 
 
+@pytest.mark.slow_variations
 def test_a_new_node_must_not_match_the_selector():
     cluster = [*MIXED, *app(4, cpu="3")]
     assert gxsim.lose(cluster, ["spot-1", "spot-2"], advise=False).propose_for_pending().new_nodes != ["base"] * 2
@@ -120,6 +121,7 @@ def spread(key):
     return {"topologySpreadConstraints": [rule | {"labelSelector": {"matchLabels": {"app": "web"}}}]}
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("memory", "rules", "warns"),
     [
@@ -137,6 +139,7 @@ def test_a_second_blocker_never_hides_a_lack_of_n_minus_1(memory, rules, warns):
     assert any(finding.rule == "capacity" for finding in result.all_findings) == warns
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("searches", [0, 1])
 @pytest.mark.parametrize("blocker", ["quota", "strategy"])
 def test_the_fix_for_a_rollout_says_if_it_is_only_a_first_step(monkeypatch, blocker, searches):
@@ -156,12 +159,14 @@ def test_single_replicas_do_not_use_up_the_searches_of_a_rollout(monkeypatch):
     assert FIRST_STEP in str(find_fix(result, "drain"))  # the fix of the single point has had the one search
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("replicas", "is_shared"), [(4, False), (7, True)])
 def test_check_says_that_two_fixes_may_share_nodes(replicas, is_shared):
     answer = render(gxsim.check([k8s.node("a", cpu="6"), k8s.node("b"), *app(replicas, cpu="2")]))
     assert ("The nodes of an earlier fix count too" in fixes(answer)) == is_shared
 
 
+@pytest.mark.slow
 def test_a_replica_that_would_run_out_of_memory_gets_a_node():
     nodes = [k8s.node("a", memory="8Gi"), k8s.node("b", cpu="6", memory="8Gi")]
     used = {"web": "3Gi", "api": "2Gi"}
@@ -189,6 +194,7 @@ def test_no_new_node_helps_a_local_volume(pod_spec, remedy):
     assert (fix.remedy, fix.new_nodes) == (remedy, [])
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("usage", "expected"),
     [

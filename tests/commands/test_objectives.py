@@ -74,12 +74,14 @@ def test_the_commands_agree(tmp_path, seed):
             assert loaded.review.expected.columns["verdict"] == [verdict]
 
 
+@pytest.mark.slow
 def test_paths_shows_the_judged_requests_in_its_table():
     result = gxsim.paths(shop(), suite=suite("p99(all) < 1s"))
     assert result.tables["objectives"].columns["value"] == [result.totals[0].observed_p99_s]
     assert paths_answer(result).foot.checked[0].startswith("Met: p99(all) < 1s (")
 
 
+@pytest.mark.slow_variations
 def test_paths_judges_the_objectives_of_a_scenario_as_run_does():
     expect = ["p99(all) < 100ms", "answered(all) >= 99%", "pending == 0"]
     objects = [*shop(), builders.document("Scenario", horizon="5m", expect=expect, dataPlane=["traffic"])]
@@ -91,6 +93,7 @@ def test_paths_judges_the_objectives_of_a_scenario_as_run_does():
     ]
 
 
+@pytest.mark.slow
 def test_bench_keeps_the_values_in_its_baseline_and_history(tmp_path):
     first, file = bench(tmp_path, shop(), "p99(all) < 1s"), tmp_path / "baseline.json"
     write_baseline(file, first.suite, first.measured)
@@ -113,6 +116,7 @@ def test_bench_cannot_pass_an_objective_without_requests(tmp_path):
     assert bench(tmp_path, shop()[:-1], "p99(all) < 1s", exceptions=[exception("path/all", "expectation")]).passed
 
 
+@pytest.mark.slow
 def test_a_close_call_fails_no_gate(tmp_path):
     text = "p99(all) < 460ms"
     for result in (diff(tmp_path, shop(web(replicas=3)), shop(), text), bench(tmp_path, shop(), text)):
@@ -125,17 +129,20 @@ def test_a_misspelled_path_is_an_error_in_the_suite():
         gxsim.check(shop(), suite=suite("p99(pgae) < 1s"))
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("rate", "expected"), [(22, []), (32, ["warning"])])
 def test_without_an_objective_a_rise_by_half_is_a_warning(tmp_path, rate, expected):
     assert levels(diff(tmp_path, shop(), shop(rate=rate)), "latency") == expected
 
 
+@pytest.mark.slow
 def test_an_objective_that_was_missed_blocks_only_if_it_gets_worse(tmp_path):
     text = "p99(all) < 100ms"
     assert diff(tmp_path, shop(), shop(web(replicas=3)), text).expected.columns["verdict"] == ["as before"]
     assert diff(tmp_path, shop(web(replicas=3)), shop(), text).expected.columns["verdict"] == ["broken"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("expect", [(), ("p99(all) < 1s",)])
 def test_other_changes_simulate_no_request(tmp_path, monkeypatch, expect):
     monkeypatch.setattr(SteadyState, "__init__", lambda *_: pytest.fail("requests are simulated"))
@@ -156,6 +163,7 @@ def test_diff_reads_the_traces_as_those_of_the_old_manifests(tmp_path):
     assert by_diff.objectives == gxsim.whatif([old, *others], set=limit, suite=policy).review.objectives
 
 
+@pytest.mark.slow
 def test_an_hpa_follows_the_load_before_latency_is_judged(tmp_path):
     def scaled(max_replicas):
         metric = {
@@ -179,6 +187,7 @@ def test_paths_shows_the_latency_of_the_settled_hpa():
     assert result.tables["objectives"].columns["value"] == [result.totals[0].observed_p99_s]
 
 
+@pytest.mark.slow
 def test_a_limit_range_can_break_an_objective(tmp_path):
     old = shop(cpuTime="8ms")
     limit_range = {
@@ -198,6 +207,7 @@ def test_an_objective_that_the_change_tightens_is_judged(tmp_path):
     assert (result.expected.columns["verdict"], result.fails) == (["as before"], False)
 
 
+@pytest.mark.slow
 def test_headroom_passes_the_suite_on_to_the_next_command(tmp_path):
     case = builders.write_yaml(tmp_path / "shop.yaml", shop(rate=10))
     file = builders.write_yaml(tmp_path / "suite.yaml", [suite("p99(all) < 100ms")])
@@ -219,6 +229,7 @@ def test_only_a_full_limit_gets_the_fix_for_an_overload(new, remedy):
     assert propose_for_overload(ObjectiveMeter(case).judge(objective).cause).remedy is remedy
 
 
+@pytest.mark.slow
 def test_size_adds_the_replicas_that_keep_an_objective():
     # An M/M/1 pod has a p99 of 600 ms at 12.3 requests a second, so 3 pods carry 44 but only 4 are fast enough.
     result = gxsim.size(shop(), load="2.2x", suite=suite("p99(all) < 600ms"))
@@ -228,6 +239,7 @@ def test_size_adds_the_replicas_that_keep_an_objective():
     assert 4 <= relief.amount <= 5
 
 
+@pytest.mark.slow
 def test_size_adds_the_replicas_that_keep_an_objective_with_a_node_down():
     # Two pods that remain of three have a p99 of 1.15 s at 16 requests a second each.
     result = gxsim.size(shop(web(replicas=3), rate=16), load="2x", suite=suite("p99(all, node) < 750ms"))
@@ -236,12 +248,14 @@ def test_size_adds_the_replicas_that_keep_an_objective_with_a_node_down():
     assert "if you remove c" in gap.cause  # by requests alone, that node is spare
 
 
+@pytest.mark.slow
 def test_size_changes_nothing_for_an_objective_that_is_met():
     result = gxsim.size(shop(), load="1.1x", suite=suite("p99(all) < 1s"))
     assert result.load_changes is None
     assert "unjudged-objective" not in [gap.reason.value for gap in result.gaps]
 
 
+@pytest.mark.slow
 def test_size_is_not_ok_if_no_change_keeps_an_objective():
     result = gxsim.size(shop(), load="1.1x", suite=suite("p99(all) < 10ms"))
     assert result.verdict is Verdict.UNKNOWN

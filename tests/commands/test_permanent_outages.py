@@ -61,6 +61,7 @@ def test_lose_and_drain_have_infinite_downtimes_too():
     assert list(away[["away_s", "fastest_away_s", "slowest_away_s"]]) == [math.inf] * 3
 
 
+@pytest.mark.slow
 def test_the_column_after_a_fix_has_the_downtime_with_that_fix():
     (advice,) = gxsim.lose(SHOP, "worker-1").tables["advice"].rows()
     assert advice["none_with_change_s"] < advice["none_s"]

@@ -55,12 +55,14 @@ def list_groups(cluster):
     return [group.name for group in cluster.case.cluster.node_pools]
 
 
+@pytest.mark.slow
 def test_a_retired_pool_launches_no_node_even_after_a_later_edit(cluster):
     retired = cluster.remove("pool/jobs").scale("shop/worker", 3)
     assert (list_nodes(retired), list_groups(retired)) == (WEB, ["web"])
     assert len(retired.place().answer.beginning.pending) == 3
 
 
+@pytest.mark.slow
 def test_the_autoscaler_replaces_nodes_that_a_pattern_removes(cluster):
     remaining = cluster.remove("jobs-*")
     assert set(list_nodes(remaining)).isdisjoint(JOBS)
@@ -68,22 +70,26 @@ def test_the_autoscaler_replaces_nodes_that_a_pattern_removes(cluster):
     assert list_nodes(remaining.remove("pool/jobs")) == WEB
 
 
+@pytest.mark.slow
 def test_a_retired_node_group_does_not_return_from_the_status_of_its_autoscaler(cluster):
     assert list_groups(cluster.remove("pool/web").scale("shop/site", 3)) == ["jobs"]
 
 
+@pytest.mark.slow
 def test_removing_a_zone_keeps_the_groups(cluster):
     remaining = cluster.remove("zone/b")
     assert list_nodes(remaining) == ["jobs-1", "jobs-2", "jobs-3", "web-2"]
     assert list_groups(remaining) == list_groups(cluster)
 
 
+@pytest.mark.slow
 def test_new_nodes_have_the_commonest_shape_and_fill_the_emptiest_zone(cluster):
     added = [node for node in cluster.add_nodes("pool/jobs", 3).case.cluster.nodes if node.name not in JOBS + WEB]
     assert Counter(map(zone_of, added)) == {"b": 2, "a": 1}
     assert {node.allocatable["cpu"] for node in added} == {4000}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("pool", "count", "limit"), [("jobs", 4, "34 CPU"), ("web", 2, "3 nodes")])
 def test_new_nodes_stay_within_the_limit_of_the_autoscaler(cluster, pool, count, limit):
     assert len(list_nodes(cluster.add_nodes(f"pool/{pool}", count - 1))) == 6 + count - 1
@@ -91,11 +97,13 @@ def test_new_nodes_stay_within_the_limit_of_the_autoscaler(cluster, pool, count,
         cluster.add_nodes(f"pool/{pool}", count)
 
 
+@pytest.mark.slow
 def test_repeated_fixes_add_nodes_to_the_emptiest_zone(cluster):
     fixes = parse_fixes(["node=pool/jobs"] * 3, cluster.case.cluster)
     assert [fix.target.name for fix in fixes] == ["jobs-4", "jobs-4", "jobs-2"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "names"), [("pool/web", WEB), ("zone/b", ["jobs-4", "web-1"]), ("node/*-2", ["jobs-2", "web-2"])]
 )
@@ -104,6 +112,7 @@ def test_a_field_is_set_in_each_node(cluster, text, names):
     assert sorted(node.name for node in nodes if "rack" in node.labels) == names
 
 
+@pytest.mark.slow
 def test_a_workload_in_a_namespace_called_pool_comes_first(tmp_path):
     objects = [node("a", labels={POOL: "web"}), deployment("pool/web", 1)]
     cluster = gxsim.cluster(write_yaml(tmp_path / "c.yaml", objects))
@@ -111,12 +120,14 @@ def test_a_workload_in_a_namespace_called_pool_comes_first(tmp_path):
     assert [target.kind for target in cluster.lose("pool/web", advise=False).answer.targets] == ["Deployment"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("text", "names"), [("pool/web", WEB), ("web-*", WEB), ("zone/b", ["jobs-4", "web-1"])])
 def test_all_named_nodes_fail_at_once(path, text, names):
     answer = gxsim.lose(path, text, advise=False)
     assert sorted(answer.state.nodes[row].name for target in answer.targets for row in target.nodes) == names
 
 
+@pytest.mark.slow
 def test_a_fault_hits_the_nodes_that_its_pool_has_when_it_starts(tmp_path):
     scale = {"kind": "Operation", "action": "scale", "at": "1m", "parameters": {"replicas": 22}}
     scale["selector"] = {"workloads": ["shop/worker"]}
@@ -129,11 +140,13 @@ def test_a_fault_hits_the_nodes_that_its_pool_has_when_it_starts(tmp_path):
     assert down.isdisjoint(WEB)
 
 
+@pytest.mark.slow
 def test_a_pool_is_offered_in_each_of_its_zones(cluster):
     offers, _ = build_offers(["pool/jobs,max=2"], cluster.case)
     assert [(offer.like, offer.max_nodes) for offer in offers] == [("jobs-2", 2), ("jobs-4", 2)]
 
 
+@pytest.mark.slow
 def test_size_plans_without_a_retired_pool(cluster):
     changed = change_input(cluster.case, {"remove_node": ["pool/web"], "grow": []})
     assert sorted(node.name for node in changed.removed_nodes) == WEB
@@ -154,6 +167,7 @@ def list_pool_causes(plan):
     return {row.why.object for row in plan.obstacles.records() if row.why.code is ReasonCode.POOL_DRAINED}
 
 
+@pytest.mark.slow
 def test_draining_a_whole_pool_blames_the_pool_for_the_pods_that_need_it(path):
     plan = gxsim.drain(path, "pool/jobs", autoscaling=False, advise=False, with_range=False)
     assert (plan.pool, sorted(plan.nodes.columns["node"]), list_pool_causes(plan)) == ("jobs", JOBS, {"jobs"})
@@ -162,6 +176,7 @@ def test_draining_a_whole_pool_blames_the_pool_for_the_pods_that_need_it(path):
     assert "pool/jobs --all --surge 1" in fix_of(risk)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("nodes", "autoscaling", "pool"), [("pool/web", False, "web"), ("zone/a", False, ""), ("jobs-*", True, "jobs")]
 )
@@ -170,6 +185,7 @@ def test_a_pool_is_no_cause_if_its_pods_find_another_node(path, nodes, autoscali
     assert (plan.pool, list_pool_causes(plan)) == (pool, set())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("only", [{"nodes": "pool/web"}, {"selector": "eks.amazonaws.com/nodegroup=web"}])
 def test_an_upgrade_of_one_pool_leaves_the_others_alone(path, only):
     plan = gxsim.upgrade(path, surge=1, advise=False, **only)
@@ -177,6 +193,7 @@ def test_an_upgrade_of_one_pool_leaves_the_others_alone(path, only):
     assert all(pod.startswith("shop/site") for pod in plan.pods.columns["pod"])
 
 
+@pytest.mark.slow
 def test_spreading_over_nodes_is_no_fix_for_the_failure_of_a_pool(path):
     [risk] = render(gxsim.lose(path, "pool/jobs", advise=False)).risks
     assert (risk.name, advises(risk, Remedy.POOL_SPREAD)) == ("shop/worker", True)

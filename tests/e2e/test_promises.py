@@ -139,6 +139,7 @@ def test_whatif_promises_the_nodes_for_pods_that_do_not_start(rule, fix, new_nod
     assert (promise.new_nodes, promise.is_testable) == (new_nodes, bool(new_nodes))
 
 
+@pytest.mark.slow
 def test_the_real_answer_of_headroom_is_read(tmp_path):
     promise = ask_for_promise(Question.HEADROOM, None, RECORDED_CLUSTER, tmp_path, run_gxsim_in_process)
     assert promise == Promise(more_replicas=14)

@@ -74,6 +74,7 @@ def test_a_peer_commits_nothing_while_its_state_database_on_another_node_is_full
     assert channel(result).peers["fabric/peer0-org1"].ravel()[1:3].tolist() == [700.0, 800.0]
 
 
+@pytest.mark.slow
 def test_nobody_submits_while_the_pods_of_the_submitter_are_away(lost: Result) -> None:
     (ledger,) = lost.case.model.ledgers
     model = replace(lost.case.model, ledgers=(replace(ledger, submitter="fabric/peer0-org1", outbox=""),))
@@ -82,6 +83,7 @@ def test_nobody_submits_while_the_pods_of_the_submitter_are_away(lost: Result) -
     assert back_s > 600.0
 
 
+@pytest.mark.slow
 def test_a_state_database_belongs_to_a_peer_of_the_ledger(lost: Result) -> None:
     (ledger,) = lost.case.model.ledgers
     with pytest.raises(ValueError, match=r"^stateDatabases: 'fabric/peer9' is not a peer of this ledger; expected one"):

@@ -149,6 +149,7 @@ def test_peaks_are_those_of_counting_over_all_times_at_once() -> None:
         assert arrears.blocks == most([part.block_s for part in parts], [part.peer_s[peer] for part in parts])
 
 
+@pytest.mark.slow
 def test_the_most_that_a_node_had_requested_is_the_highest_of_all_moments() -> None:
     result = scenario_result("gx/node-loss")
     timeline = result.timeline

@@ -84,6 +84,7 @@ def test_a_dead_leader_loses_its_label_once_its_node_is_back(tmp_path, duration_
     assert [impact.downtime_s for impact in impacts if impact.effect is Effect.CONNECTIONS_FAIL] == [errors_s]
 
 
+@pytest.mark.slow_variations
 def test_the_service_follows_the_leader_after_the_removal_of_its_node(tmp_path):
     result = gxsim.whatif(write_snapshot(tmp_path, "vault:1.17", "vault-active"), remove_node="n0")
     [service] = result.after.case.cluster.services

@@ -45,6 +45,7 @@ def load_queue(tmp_path, text=PROFILE, **spec):
     return ops.load(tmp_path, *QUEUE, *resource, also=[b.write_text(tmp_path / "profile.yaml", text)])
 
 
+@pytest.mark.slow_variations
 def test_a_profile_of_the_user_changes_the_answer(tmp_path):
     assert ops.downtimes_s(ops.load(tmp_path, *QUEUE), "a")["mq/jobs"] > 300
     assert ops.downtimes_s(load_queue(tmp_path), "a") == {"mq/jobs": pytest.approx(7 + 3)}

@@ -203,6 +203,7 @@ def test_the_controller_wide_envoy_proxy_applies_unless_another_replaces_it(own,
     assert only_workload([*gateway(**own), config_map]).replicas == replicas
 
 
+@pytest.mark.slow
 def test_diff_takes_an_edit_of_the_controller_wide_envoy_proxy():
     def side(replicas):
         proxy = {"provider": {"kubernetes": {"envoyDeployment": {"replicas": replicas}}}}
@@ -212,6 +213,7 @@ def test_diff_takes_an_edit_of_the_controller_wide_envoy_proxy():
     assert gxsim.diff(side(3), side(1)).verdict > Verdict.UNKNOWN
 
 
+@pytest.mark.slow
 def test_rabbitmq_delays_each_start():
     def downtime_s(**spec):
         path = write_yaml("mq.yaml", [*NODES, *rabbitmq(persistence={"storage": "0Gi"}, **spec)])
@@ -340,6 +342,7 @@ PAUSED = [with_metadata(*rabbitmq(replicas=3), annotations={"rabbitmq.com/pauseR
 SETTING = {"additionalConfig": "log.console = true"}
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("old", "new", "unjudged"),
     [

@@ -3,6 +3,8 @@
 import re
 from pathlib import Path
 
+import pytest
+
 import gxsim
 from gxsim.model.base.notes import NamedAssumption
 
@@ -16,6 +18,7 @@ def test_the_manual_lists_exactly_the_named_assumptions():
     assert sentences == [assumption.value for assumption in NamedAssumption]
 
 
+@pytest.mark.slow
 def test_every_named_assumption_is_used():
     source = "".join(path.read_text() for path in PACKAGE.rglob("*.py"))
     assert set(re.findall(r"NamedAssumption\.(\w+)", source)) == set(NamedAssumption.__members__)

@@ -102,6 +102,7 @@ def test_a_copy_does_not_pass_for_its_original():
     assert shorten_node_names([FULL, copy]) == {FULL: SHORT, copy: copy}
 
 
+@pytest.mark.slow
 def test_a_node_is_replaced_by_its_short_name(cluster):
     names = gxsim.whatif(cluster, add_node=f"like={SHORT}", remove_node=SHORT).after.state.node_index
     assert [name for name in names if name.startswith(f"{SHORT}.")] == [f"{FULL}-twin-1"]

@@ -82,6 +82,7 @@ def test_the_earlier_answer_is_marked_until_the_new_one_is_there(explorer, monke
     ]
 
 
+@pytest.mark.slow
 def test_an_interrupt_leaves_no_earlier_answer_and_offers_a_retry(explorer, monkeypatch):
     def interrupted(*_, **__):
         raise KeyboardInterrupt
@@ -127,6 +128,7 @@ def pooled(tmp_path):
     return gxsim.cluster(write_yaml(tmp_path / "pools.yaml", [*nodes, deployment("shop/web", 3, cpu="1")]))
 
 
+@pytest.mark.slow
 def test_pools_and_zones_come_first_and_nodes_are_grouped_by_pool(pooled):
     values = [value for _, value in pooled.explore().lost.options]
     assert values == ["pool/db", "pool/web", "zone/a", "zone/b", "n1.internal", "n0.internal", "n2.internal"]
@@ -135,12 +137,14 @@ def test_pools_and_zones_come_first_and_nodes_are_grouped_by_pool(pooled):
     assert {"pool db", "pool web"} <= {text.get_text() for text in ax.texts}
 
 
+@pytest.mark.slow
 def test_regions_can_fail_too():
     regions = {"a": "eu", "b": "eu", "c": "us"}
     nodes = [node(name, labels={"topology.kubernetes.io/region": region}) for name, region in regions.items()]
     assert [value for _, value in gxsim.cluster(nodes).explore().lost.options] == ["region/eu", "region/us", *"abc"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("lost", "rows"), [("pool/web", {0, 2}), ("zone/a", {0, 1})])
 def test_a_pool_or_a_zone_fails_in_each_view(pooled, lost, rows):
     explorer = pooled.explore()

@@ -54,6 +54,7 @@ def test_a_harmless_failure_keeps_the_verdict(web_cpu, is_calm):
     assert after.conditions == ([] if is_calm else ["before the failure"])
 
 
+@pytest.mark.slow
 def test_a_harmful_failure_leads():
     worst, *_ = rank_verdicts(vary(build_cluster("8")), UNCHANGED._replace(failed_nodes=("a",)))
     assert (worst.rank >= Verdict.DEGRADED, worst.conditions) == (True, [])

@@ -56,6 +56,7 @@ def find_node(cluster, workload):
     return cluster.pods.set_index("workload").node[workload]
 
 
+@pytest.mark.slow
 def test_workers_fill_in_proportion_to_the_load(shop):
     limits = FullnessMeter(shop.place().answer).measure(3).limits
     shares = {(limit.causes[0].place, limit.basis): levels[0].share for limit, levels in limits}
@@ -73,6 +74,7 @@ def test_the_bars_are_the_used_column_of_the_command(inputs):
     assert ">down<" not in shown(explorer)
 
 
+@pytest.mark.slow
 def test_moving_the_load_simulates_nothing(shop, monkeypatch):
     explorer = shop.explore("limits")
     for command in ("lose", "paths", "forecast", "headroom", "place"):
@@ -97,6 +99,7 @@ def test_a_view_spells_out_what_holds_with_a_node_down(shop, view):
     assert not re.search(r"\bn-1\b", shown(shop.explore(view)), re.IGNORECASE)
 
 
+@pytest.mark.slow
 def test_calm_bars_do_not_hide_the_verdict_of_headroom(shop):
     explorer = shop.explore("limits")
     assert repr(explorer) == repr(explorer.answer)
@@ -106,6 +109,7 @@ def test_calm_bars_do_not_hide_the_verdict_of_headroom(shop):
     assert f"At 1x load: {headline}" in html.unescape(shown(explorer))
 
 
+@pytest.mark.slow
 def test_the_verdict_and_the_picture_come_before_the_controls(shop):
     explorer = shop.explore()
     first = next(widget for widget in list_widgets(explorer.widget) if not isinstance(widget, ipywidgets.Box))
@@ -225,6 +229,7 @@ def test_without_a_capacity_latency_answers_for_the_chosen_load():
     assert list_parts(NEEDS_CAPACITY)[0] in shown(explorer)
 
 
+@pytest.mark.slow
 def test_a_full_quota_is_a_bar_and_one_short_cause():
     explorer = gxsim.cluster(SHOP, QUOTA).explore("limits")
     explorer.growth.value = 200
@@ -233,12 +238,14 @@ def test_a_full_quota_is_a_bar_and_one_short_cause():
     assert "ResourceQuota team rejects" in shown(explorer)
 
 
+@pytest.mark.slow
 def test_the_carried_load_of_a_changed_cluster_does_not_refer_to_the_slider():
     explorer = gxsim.cluster(SHOP, MODEL).load(2).explore("limits")
     explorer.load.value = 4
     assert "At 1x load, if no node fails: The cluster can carry" in shown(explorer)
 
 
+@pytest.mark.slow
 def test_surviving_nodes_must_hold_the_displaced_requests(shop):
     nodes = shop.nodes
     cpu = FullnessMeter(shop.place().answer).measure(1, [nodes.node[0]]).pools[0][0]
@@ -246,6 +253,7 @@ def test_surviving_nodes_must_hold_the_displaced_requests(shop):
     assert cpu.shares == pytest.approx([requested / allocatable.sum(), requested / allocatable[1:].sum()])
 
 
+@pytest.mark.slow
 def test_an_unknown_view_names_the_nearest(shop):
     with pytest.raises(gxsim.ScenarioError, match="limits"):
         shop.explore("limit")

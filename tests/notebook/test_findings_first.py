@@ -58,6 +58,7 @@ def test_the_findings_come_before_any_trial_and_are_replaced_by_the_whole_answer
     assert whole["data"] == {"text/plain": repr(expected), "text/html": expected._repr_html_()}
 
 
+@pytest.mark.slow
 def test_an_answer_with_nothing_to_wait_for_has_no_draft(outputs):
     cluster = load_cluster()
     known = cluster.lose("b")
@@ -67,6 +68,7 @@ def test_an_answer_with_nothing_to_wait_for_has_no_draft(outputs):
     assert not any(TRYING_FIXES in output["data"]["text/html"] for output in outputs)
 
 
+@pytest.mark.slow
 def test_an_output_widget_gets_only_the_whole_answer(outputs):
     widget = ipywidgets.Output(msg_id="request")  # as within ``with widget:`` in a kernel
     display(load_cluster().lose("c"))
@@ -75,6 +77,7 @@ def test_an_output_widget_gets_only_the_whole_answer(outputs):
     assert [TRYING_FIXES in output["data"]["text/html"] for output in outputs] == [False, True, False]
 
 
+@pytest.mark.slow
 def test_an_interrupt_leaves_the_findings_and_says_that_the_fixes_are_missing(outputs, monkeypatch):
     def interrupt(*_):
         raise KeyboardInterrupt

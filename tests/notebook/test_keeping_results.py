@@ -73,6 +73,7 @@ def test_the_first_nodes_and_a_scenario_join_what_was_loaded():
         assert (case.scenario.horizon_s, [workload.name for workload in case.cluster.workloads]) == (horizon_s, ["web"])
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("kind", ["manifest", "patch", "plan"])
 def test_each_change_keeps_the_file_that_it_applied(kind):
     def write_change(replicas):
@@ -91,6 +92,7 @@ def test_each_change_keeps_the_file_that_it_applied(kind):
     assert [len(changed.set(SLOW_START).pods) for changed in (applied, tried, applied_again)] == [2, 2, 3]
 
 
+@pytest.mark.slow
 def test_a_tilde_stands_for_the_home_folder(tmp_path, monkeypatch):
     monkeypatch.setenv("HOME", str(tmp_path / "input"))
     cluster = gxsim.cluster("~/nodes.yaml").apply(Path("~/web.yaml"))
@@ -102,6 +104,7 @@ def test_a_tilde_stands_for_the_home_folder(tmp_path, monkeypatch):
     assert not Path("~").exists()
 
 
+@pytest.mark.slow
 def test_a_changed_cluster_can_be_pickled_and_changed_further():
     cluster = gxsim.cluster("input").scale("shop/web", 2).change(changes="spread=shop/web").remove("spare")
     nodes = cluster.pods.node.tolist()
@@ -137,6 +140,7 @@ def test_an_answer_without_a_page_is_not_written():
     assert not Path("out").exists()
 
 
+@pytest.mark.slow
 def test_a_result_does_not_replace_the_patches_that_it_applied():
     patch = f"{SUGGESTED_PATCH}\n{b.dump_yaml([b.resource('Deployment', 'shop/web', spec={'replicas': 2})])}"
     OutputFolder(Path("out")).write({"patches/web.yaml": patch})

@@ -15,6 +15,7 @@ def cluster(tmp_path):
     return gxsim.cluster(b.write_yaml(tmp_path / "cluster.yaml", objects))
 
 
+@pytest.mark.slow
 def test_only_the_same_question_gets_the_same_reply(cluster):
     reply = cluster.lose("small")
     assert cluster.lose("small") is reply
@@ -29,6 +30,7 @@ def test_a_suite_is_read_again_and_a_callback_runs_again(cluster, tmp_path):
     assert cluster.lose("small", progress=print) is not cluster.lose("small", progress=print)
 
 
+@pytest.mark.slow
 def test_the_reply_that_was_used_longest_ago_is_forgotten(cluster):
     replies = [cluster.lose("small", seed=seed) for seed in range(MAX_REPLIES)]
     cluster.lose("small", seed=0)

@@ -1,5 +1,7 @@
 """The summary of a cluster counts the capacity of its Ready nodes, and guesses none."""
 
+import pytest
+
 import gxsim
 from gxsim.notebook.totals import totals_grid, totals_line
 from tests.support import builders as b
@@ -18,6 +20,7 @@ def test_a_node_that_is_not_ready_adds_no_capacity():
         assert ("1 NotReady" in totals_line(placed)) != is_ready
 
 
+@pytest.mark.slow
 def test_nodes_of_unknown_size_have_no_totals():
     cluster = gxsim.cluster(b.live(b.resource("Node", "a")), b.node("b"), b.deployment("shop/web", 1))
     assert "size of the nodes is unknown" in repr(cluster)

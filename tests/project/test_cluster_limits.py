@@ -212,6 +212,7 @@ def test_a_database_accepts_a_number_of_connections(
     assert (row["refused_from_s"] is not None and row["refused_from_s"] > 300) == (accepted < 125)
 
 
+@pytest.mark.slow
 def test_the_advised_max_connections_is_enough_despite_the_reserved_ones(tmp_path: Path) -> None:
     def find_fixes(limit: int) -> list[str]:
         path = tmp_path / f"{limit}.yaml"

@@ -100,6 +100,7 @@ def test_a_parameter_that_links_to_a_function_is_described_there():
     assert [(name, targets) for name, targets in links if not any(is_described(name, t) for t in targets)] == []
 
 
+@pytest.mark.slow
 def test_the_reference_has_the_tables_that_the_guides_name():
     mention = re.compile(r"(?:--table |\.table\(\"|[Tt]he table `)([a-z_]+)")
     pages = (page for page in DOCS.rglob("*.md") if page.parent.name not in ("reference", "development"))

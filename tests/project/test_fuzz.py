@@ -25,6 +25,7 @@ def test_changed_files_give_an_answer_or_an_error_about_them(
     assert faults == {}, "python -m tests.support.fuzz shows the smallest input of each"
 
 
+@pytest.mark.slow
 def test_a_fault_is_found_and_its_input_made_smaller(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr("gxsim.loader.case.notes_on_admission_mutations", _fails_for_two_services)

@@ -53,6 +53,7 @@ def request_recovery_s(result: Result) -> float:
     return max(ends_s, default=failed_s) - failed_s
 
 
+@pytest.mark.slow
 def test_both_designs_have_the_same_nodes_and_assumptions() -> None:
     before, after = scenario_case("gx"), scenario_case("gx/improved")
     assert [(node.name, node.allocatable) for node in after.cluster.nodes] == [

@@ -45,6 +45,7 @@ def test_on_a_day_without_faults_every_pod_runs_and_every_service_answers() -> N
     assert [verdict.holds for verdict in scenario_result(OPERATED).verdicts] == [True] * 3
 
 
+@pytest.mark.slow
 def test_nothing_that_is_written_is_without_effect() -> None:
     assert [note.subject for note in scenario_result(OPERATED).notes if note.category == NO_EFFECT] == []
 
@@ -85,6 +86,7 @@ def test_the_loss_of_any_node_stops_all_commits_for_its_whole_hour(node: str) ->
     assert channel["failing_s"] >= 3600
 
 
+@pytest.mark.slow
 def test_nodes_use_the_recorded_memory_and_disk() -> None:
     """gx-infra-arch: audit-outputs, 13 Dec 2025."""
     tables = scenario_result(OPERATED).tables
@@ -94,6 +96,7 @@ def test_nodes_use_the_recorded_memory_and_disk() -> None:
     assert [disk[node] for node in NODES] == pytest.approx([312, 234, 205, 75], rel=0.02)
 
 
+@pytest.mark.slow
 def test_a_lost_disk_loses_all_rows_of_the_database() -> None:
     volumes = {row["claim"]: row for row in scenario_result(OPERATED).tables["volumes"].rows()}
     assert volumes["backend-mainnet/postgres-data-postgres-0"]["disk_loss_s"] == math.inf

@@ -30,6 +30,7 @@ def test_table_is_cut_from_the_end_to_fit_the_screen(rows):
     assert sum(line.startswith("pod-") for line in terminal_lines(report, Screen(wide=True))) == rows
 
 
+@pytest.mark.slow
 def test_markdown_stays_below_the_size_at_which_github_drops_it():
     text = answer_markdown(answer(8000, padding="ü" * 100, foot=Foot(checked=["Last."])))
     assert 0.9 * MAX_BYTES < len(text.encode()) < MAX_BYTES

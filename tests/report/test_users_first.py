@@ -66,6 +66,7 @@ def test_a_missed_target_precedes_the_users_whom_it_does_not_harm(shop, tmp_path
     assert answer.headline.index("shop/batch") < answer.headline.index("stops all requests")
 
 
+@pytest.mark.slow
 def test_the_headline_of_a_run_begins_with_its_first_risk():
     answer = render(gxsim.run("gx/node-drain"), with_fixes=False)
     assert answer.risks[0].harm == "drain blocked"
@@ -77,6 +78,7 @@ def test_a_drain_says_what_users_notice(shop):
     assert answer.headline == "Draining a stops all requests until uncordon."
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("name", "expected"), [("web", [(HarmKind.REQUESTS, 1, math.inf)]), ("idle0", [])])
 def test_a_change_harms_users_only_through_their_paths(shop, name, expected):
     result = gxsim.whatif(shop, scale=f"shop/{name}=0")

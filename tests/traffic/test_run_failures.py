@@ -229,6 +229,7 @@ def test_an_outage_that_is_a_stop_as_a_whole_keeps_its_name(tmp_path: Path) -> N
     assert list(rows) == ["before", "undetected", "outage"]
 
 
+@pytest.mark.slow
 def test_the_rate_of_requests_is_named_beside_the_figures(tmp_path: Path) -> None:
     titles = {grid.name: grid.title for grid in render(paths(small_world(tmp_path))).details()}
     assert "100 requests/s" in titles["paths"]

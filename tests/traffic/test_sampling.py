@@ -86,6 +86,7 @@ STEADY = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("changes", STEADY)
 def test_a_steady_state_has_the_percentiles_of_the_full_simulation(tmp_path, changes):
     sampled, full = World(tmp_path, **changes).compare()
@@ -113,6 +114,7 @@ OVERLOADED = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("changes", OVERLOADED)
 def test_an_overload_fails_the_share_of_the_full_simulation(tmp_path, changes):
     sampled, full = World(tmp_path, paths=paths(answerTimeout="5s"), **changes).compare()
@@ -183,6 +185,7 @@ CHANGES = [  # with the times between which every request counts
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("changes", "whole_s"), CHANGES)
 def test_the_time_before_a_change_is_sampled_and_the_change_is_not(tmp_path, changes, whole_s):
     world = World(tmp_path, **changes)
@@ -196,6 +199,7 @@ def test_the_time_before_a_change_is_sampled_and_the_change_is_not(tmp_path, cha
     np.testing.assert_allclose(sampled.tally.outcomes.sum(axis=2), full.tally.outcomes.sum(axis=2), rtol=0.01)
 
 
+@pytest.mark.slow
 def test_each_step_of_a_profile_is_sampled_at_its_own_rate(tmp_path, monkeypatch):
     monkeypatch.setattr(sampling, "SMALL_SAMPLE", 4_000)
     steps = [(25 * step, (0.7, 1.3)[step % 2]) for step in range(24)]  # one for each reporting interval
@@ -226,6 +230,7 @@ def test_requests_close_to_their_timeout_need_a_large_sample(tmp_path):
     assert sampling.LARGE_SAMPLE < traffic.simulated_requests < traffic.tally.sent.sum()
 
 
+@pytest.mark.slow
 def test_quantiles_need_simulated_observations_and_objectives_get_more(tmp_path):
     world = World(tmp_path)
     p99_s = []

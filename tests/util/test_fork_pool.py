@@ -57,10 +57,12 @@ def test_a_killed_worker_loses_its_item_and_the_last_one_all_others(deadly, lost
     assert list(map_in_forks(square, range(6), 2)) == [Lost.RESULT if item in lost else item**2 for item in range(6)]
 
 
+@pytest.mark.slow
 def test_an_error_loses_its_item():
     assert map_in_forks(lambda item: 1 / item, [2, 0, 1], 2) == [0.5, Lost.RESULT, 1]
 
 
+@pytest.mark.slow
 def test_workers_ignore_ctrl_c():
     parent = os.getpid()
 

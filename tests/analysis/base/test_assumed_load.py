@@ -67,12 +67,14 @@ def assert_marked(result, is_marked):
     assert not any("a guess" in caveat for caveat in build_outline(answer).foot.assumed)
 
 
+@pytest.mark.slow_variations
 @SOURCES
 @pytest.mark.parametrize(("command", "cpu"), [("headroom", "100m"), ("paths", "100m"), ("check", "700m")])
 def test_only_assumed_load_is_marked(tmp_path, command, cpu, source, is_marked):
     assert_marked(getattr(gxsim, command)(shop(tmp_path, source, cpu)), is_marked)
 
 
+@pytest.mark.slow
 def test_a_rate_that_is_asked_about_is_no_assumption(tmp_path):
     assert_marked(gxsim.paths(shop(tmp_path, "a guess"), rate=1), is_marked=False)
 

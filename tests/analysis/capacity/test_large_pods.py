@@ -57,6 +57,7 @@ def without_gap(tmp_path):
     return b.write_list(tmp_path / "cluster.json", objects)
 
 
+@pytest.mark.slow
 def test_size_counts_the_nodes_that_preemption_saves(without_gap):
     saving = gxsim.size(without_gap, survive="node", growth="shop/web=80%").preemption_saving
     assert saving == PreemptionSaving(("shop/db",), 2, {"like=a": 1})
@@ -105,6 +106,7 @@ def test_the_largest_pod_is_named_first():
     assert find_large_workloads(state, state.nodes[:1]) == ("shop/b", "shop/a")
 
 
+@pytest.mark.slow
 def test_the_fix_for_a_raised_count_holds_when_it_is_applied(without_gap):
     question = {"survive": "node", "growth": "shop/web=80%"}
     sizing = gxsim.size(without_gap, **question)

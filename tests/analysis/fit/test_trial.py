@@ -77,6 +77,7 @@ def list_new_nodes(rescheduling):
     return {pod: rescheduling.state.pod_node[replacement] for pod, replacement in rescheduling.moved}
 
 
+@pytest.mark.slow
 def test_placements_and_failures_match_those_of_new_schedulers(tmp_path):
     outcomes = Counter()
     for seed in SEEDS:
@@ -125,6 +126,7 @@ def list_copies(rescheduling):
     return [state.create("copy", state.template_of(pod), owner=state.pod_owner[pod]) for _, pod in rescheduling.moved]
 
 
+@pytest.mark.slow
 def test_unreachable_nodes_fail_as_in_new_simulations(tmp_path):
     outcomes = Counter()
     for seed in SEEDS:
@@ -154,6 +156,7 @@ def test_a_terminating_pod_keeps_its_replacement_out_of_its_zone_unless_it_is_fo
     assert FitChecker(placed.state, placed.case.profile).count_pending([failure]) == {failure: pending}
 
 
+@pytest.mark.slow
 def test_the_scheduler_of_a_plan_places_each_month_as_a_new_one_does(tmp_path):
     for seed in SEEDS:
         placed = place_random_cluster(tmp_path, seed)

@@ -76,6 +76,7 @@ def test_answers_with_new_volumes_say_that_their_class_is_missing(
     assert "ebs.csi.aws.com" in note.reason
 
 
+@pytest.mark.slow
 def test_answers_without_new_volumes_need_no_class(tmp_path: Path) -> None:
     path = exported(tmp_path)
     for started in (gxsim.place(path).beginning, gxsim.headroom(path).beginning, gxsim.lose(path, "a").beginning):

@@ -100,6 +100,7 @@ def test_capacity_that_rollouts_would_fill_is_a_warning_and_no_purchase():
     assert (sizing.added_nodes, sizing.fragile_workloads, sizing.preemption_saving) == (1, ("shop/db",), None)
 
 
+@pytest.mark.slow
 def test_only_new_nodes_places_the_manifests_afresh():
     objects = [b.node("small", cpu="2"), b.node("large", cpu="4"), b.deployment("shop/web", 5, cpu="1")]
     joined = gxsim.size(objects, survive="node").state
@@ -176,6 +177,7 @@ def test_new_workers_promise_nothing_for_the_control_plane_nodes(replicas, nodes
     assert any(f"(then no more {nodes} are needed" in text for text in texts)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("cpu", "lacks_capacity"), [("500m", False), ("3500m", True)])
 def test_a_tenant_that_fits_after_a_failure_lacks_no_capacity_beside_a_pending_pod(cpu, lacks_capacity):
     cluster = [*with_mirror(3, 2), b.deployment("tenant/api", 1, cpu=cpu)]

@@ -150,6 +150,7 @@ def test_the_plan_lacks_only_the_spare_nodes_of_autoscaled_pools(tmp_path):
     assert {(True, True), (False, True)} <= outcomes
 
 
+@pytest.mark.slow
 def test_a_node_is_not_spare_if_the_limit_of_its_pool_forbids_the_autoscaler_to_add_it(tmp_path):
     nodes = [pools.karpenter_node(name) for name in ("n0", "n1")]
     fixed = b.node("fixed", cpu="2", ready=True)
@@ -177,6 +178,7 @@ def test_control_plane_nodes_are_never_bought_for_workloads(tmp_path, toleration
     assert gxsim.size(case, "cpu=8,memory=8Gi").addition.counts == (1,)
 
 
+@pytest.mark.slow
 def test_growth_needs_the_same_quota_in_size_and_headroom(tmp_path):
     quota = b.resource("ResourceQuota", "shop/compute", spec={"hard": {"requests.cpu": "3"}})
     objects = [b.node("small", cpu="4"), b.node("large", cpu="16"), quota, b.deployment("shop/web", 10, cpu="1")]

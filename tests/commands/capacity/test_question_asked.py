@@ -48,6 +48,7 @@ def test_size_holds_the_replicas_above_the_maximum_of_an_hpa(change):
     assert "not scaled as requested" not in screen(result)
 
 
+@pytest.mark.slow
 def test_a_count_within_the_bounds_of_an_hpa_needs_no_raise():
     result = gxsim.size(autoscaled_web(), scale="web=4")
     assert (result.replica_caps, result.replica_floors, result.verdict) == ((), (), Verdict.OK)
@@ -59,6 +60,7 @@ def test_size_keeps_the_minimum_of_an_hpa_and_says_so():
     assert "shop/web" in size_answer(result).headline
 
 
+@pytest.mark.slow
 def test_forecast_plans_for_the_replicas_above_the_maximum_of_an_hpa():
     result = gxsim.cluster(autoscaled_web()).scale("shop/web", 14).forecast(growth="0%/month", **QUARTER).answer
     [raised, *_] = result.plan.steps
@@ -206,6 +208,7 @@ def test_the_node_that_an_idle_cron_job_needs_stays(cpu, removed):
     assert [row["shape"] for row in result.rows_of("remove")] == removed
 
 
+@pytest.mark.slow
 def test_a_pinned_workload_needs_no_service_but_a_bare_pod_or_a_daemon_does():
     pinned = {"nodeSelector": {"kubernetes.io/hostname": "n0"}}
     worker = b.running(b.deployment("shop/worker", cpu="100m", pod_spec=pinned), ["n0"])

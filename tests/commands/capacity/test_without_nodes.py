@@ -84,6 +84,7 @@ def test_requests_grow_and_the_quota_is_dated(manifests):
     assert (first.subject, first.month, result.plan) == ("shop/compute", 13, None)
 
 
+@pytest.mark.slow
 def test_nodes_start_from_the_plan_of_size(tmp_path):
     case = gxsim.load(b.write_yaml(tmp_path / "app.yaml", MANIFESTS[:1]))
     plan = forecast_demand(case, parse_plan_question(["100%/year"], shapes=["m6i.xlarge"]), horizon_days="1y").plan
@@ -107,6 +108,7 @@ def test_no_nodes_are_planned_if_some_pods_cannot_run_on_them(manifests):
     )
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("command", "table"), [(["headroom"], "demand"), (["forecast", "--growth", "3%/month"], "demand_months")]
 )
@@ -120,6 +122,7 @@ def test_options_work_and_the_other_tables_stay(command, table, manifests, tmp_p
     assert with_nodes["tables"].keys() <= answer["tables"].keys()
 
 
+@pytest.mark.slow
 def test_a_label_that_no_shape_has_is_a_gap(tmp_path):
     search = b.deployment("shop/search", 2, cpu="1", pod_spec={"nodeSelector": {"pool": "search"}})
     file = b.write_yaml(tmp_path / "app.yaml", [MANIFESTS[0], search, b.service("shop/search")])
@@ -133,6 +136,7 @@ def test_a_label_that_no_shape_has_is_a_gap(tmp_path):
     assert len(real.beginning.pending) == 2
 
 
+@pytest.mark.slow
 def test_replicas_that_select_a_missing_label_are_not_said_to_fill_the_cluster(tmp_path):
     search = b.deployment("shop/search", 2, cpu="1", pod_spec={"nodeSelector": {"pool": "search"}})
     huge = b.deployment("shop/huge", 0, cpu="20")

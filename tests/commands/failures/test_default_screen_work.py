@@ -43,6 +43,7 @@ def test_pairs_wait_until_single_failures_need_no_fix(tmp_path, nodes, brief, pa
     assert coverage_caveats(result) == []
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("max_blocks", "advise", "is_sized"), [(0, None, False), (1, None, True), (0, True, True)])
 def test_no_nodes_are_sized_for_a_full_screen(tmp_path, monkeypatch, max_blocks, advise, is_sized):
     monkeypatch.setattr("gxsim.analysis.fixes.advice.risk_fixes.MAX_BLOCKS", max_blocks)
@@ -77,6 +78,7 @@ def run_node_stop(case, brief):
     return gxsim.run(objects, advise=False, brief=brief)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     "ask", [gxsim.check, partial(gxsim.drain, nodes="a"), run_node_stop], ids=["check", "drain", "run"]
 )

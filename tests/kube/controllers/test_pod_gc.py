@@ -3,11 +3,14 @@
 import math
 from pathlib import Path
 
+import pytest
+
 import gxsim
 from tests.support import builders as b
 from tests.support.small_runs import write
 
 
+@pytest.mark.slow
 def test_a_terminated_node_can_also_be_out_of_service(tmp_path: Path) -> None:
     objects = b.snapshot(
         *(b.node(name, providerID=f"aws:///east/i-{name}") for name in "ab"),

@@ -88,6 +88,7 @@ def test_a_missing_file_may_move_the_default():
     assert find_coverage(parse_workload(workload).template, {}) is None
 
 
+@pytest.mark.slow
 def test_check_names_the_directory(tmp_path):
     result = gxsim.check(d.load(tmp_path, store("apache/kafka:4", "/data", KAFKA_LOG_DIRS="/logs")))
     [message] = [row["message"] for row in result.tables["findings"].rows() if row["rule"] == "data-loss"]

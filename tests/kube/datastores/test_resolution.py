@@ -84,6 +84,7 @@ def test_a_model_settles_the_group_and_its_stopped_members_count(tmp_path):
     assert (store.group_name, store.doubt, count_members_up(state, store.group)) == ("main", "", (2, 3))
 
 
+@pytest.mark.slow
 def test_gx_has_the_same_quorums_without_its_model():
     def list_tolerances(case):
         groups = gxsim.quorum(case).tables["consensus_groups"].rows()
@@ -216,6 +217,7 @@ def test_each_member_and_bare_pod_keeps_its_own_entry(tmp_path):
     assert {name: entry.name for (_, name), entry in entries.items()} == {"orderer1": "orderer1", "bare": "bare"}
 
 
+@pytest.mark.slow
 def test_a_synchronous_pair_is_told_to_add_a_member(tmp_path):
     patroni = d.store(d.container("postgres:17"), on="ab", conf=b.dump_yaml([{"bootstrap": {"dcs": STRICT}}]))
     case = d.load(tmp_path, patroni)

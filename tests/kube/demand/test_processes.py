@@ -52,12 +52,14 @@ def test_usage_of_more_processes_does_not_lift_the_limit_of_fewer():
     assert find_limit(edited.case).milli == 1000
 
 
+@pytest.mark.slow
 def test_headroom_ends_at_one_core_and_asks_for_processes():
     now = gxsim.headroom(load_web(THREADS, 250), usage=True).load.limits["now"]
     assert (now.factor, now.overloaded[0].bottleneck) == (4, Resource.PROCESSES)
     assert propose_for_overload(now.overloaded[0].cause).remedy is Remedy.PROCESSES
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("command", "limit", "verdict"),
     [(THREADS, "4", Verdict.DEGRADED), ("npm start", "4", Verdict.UNKNOWN), ("npm start", "1100m", Verdict.DEGRADED)],
@@ -81,6 +83,7 @@ QUESTIONS = {
 }
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("command", QUESTIONS)
 def test_unknown_processes_are_a_gap_that_an_exception_accepts(command):
     result = QUESTIONS[command](load_only_web(900))
@@ -90,5 +93,6 @@ def test_unknown_processes_are_a_gap_that_an_exception_accepts(command):
     assert (accepted.verdict < Verdict.UNKNOWN, accepted.gaps) == (True, ())
 
 
+@pytest.mark.slow
 def test_headroom_is_ok_if_one_process_leaves_enough_margin():
     assert gxsim.headroom(load_only_web(100)).verdict is Verdict.OK

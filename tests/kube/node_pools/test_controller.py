@@ -236,6 +236,7 @@ def test_a_pod_that_a_full_pool_refused_gets_a_node_once_the_failed_node_is_remo
     assert (new_nodes(result, "pool"), causes(result)) == ([("general",)], [])
 
 
+@pytest.mark.slow
 def test_a_pod_whose_volume_no_pool_reaches_is_not_planned_for_again(simulate, monkeypatch):
     volume = {"volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]}
     storage = [pvc("shop/data", bound_to="disk"), local_pv("disk", "a", bound_to="shop/data")]
@@ -281,6 +282,7 @@ def test_a_pod_whose_volume_is_in_a_failed_zone_is_planned_for_again_only_once_t
     assert new_nodes(result, "zone") == [("b",), *launched]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("options", "is_planned_again"), [({"pod_spec": {"nodeSelector": {"disk": "ssd"}}}, False), ({"cpu": "3"}, True)]
 )

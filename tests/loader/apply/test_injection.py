@@ -149,6 +149,7 @@ def test_a_change_that_asks_for_sidecars_without_an_injector_is_not_ok(old, new,
     assert result.verdict is (Verdict.UNKNOWN if is_missed else Verdict.OK)
 
 
+@pytest.mark.slow
 def test_growth_counts_the_sidecars_of_the_added_replicas():
     workload = annotated(b.deployment("shop/web", 2, cpu="100m", memory="100Mi"), {PROXY_CPU: "500m"})
     notes = gxsim.whatif([*NODES, MESHED, workload], grow="50%").beginning.notes
@@ -221,6 +222,7 @@ def test_an_annotation_resizes_the_sidecar_of_a_running_workload():
     assert requests(place(web({PROXY_CPU: "2"}), live=[MESHED, *running(WEB, PROXY)]).state) == [(3000, 120)]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("cpu", "fails"), [("1", False), ("6", True)])
 def test_diff_follows_the_size_of_an_assumed_sidecar(cpu, fails):
     old, new = ([*NODES, MESHED, web({PROXY_CPU: amount})] for amount in ("100m", cpu))

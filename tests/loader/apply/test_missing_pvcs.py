@@ -107,6 +107,7 @@ def test_a_claim_of_a_manifest_had_no_volume_that_the_snapshot_could_lack(tmp_pa
     assert lose([snapshot, manifest], [node], duration_s=3600.0).unknown_volumes == 0
 
 
+@pytest.mark.slow
 def test_whatif_takes_the_claims_of_a_new_manifest_to_exist(tmp_path: Path) -> None:
     manifest = tmp_path / "wiki.yaml"
     manifest.write_text(json.dumps(wiki()))

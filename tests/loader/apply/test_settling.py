@@ -120,6 +120,7 @@ def test_unsettle_returns_the_pods_as_recorded():
     assert sorted((pod.node_name, pod.terminating) for pod in pods) == [("", False), ("a", False), ("b", True)]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("grace_ends_s", "levels"), [(20, []), (-600, ["error", "warning"])])
 def test_check_reports_only_a_stuck_pod_and_the_one_that_waits_for_it(grace_ends_s, levels):
     findings = gxsim.check(rollout(grace_ends_s=grace_ends_s)).findings.rows()

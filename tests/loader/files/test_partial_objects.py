@@ -68,6 +68,7 @@ def test_a_patch_does_not_add_to_node_shapes():
     assert len(gxsim.load([LABEL, WEB], "count=2,cpu=4,memory=8Gi").cluster.nodes) == 2
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("nodes", "lacking"), [([], ("Node a",)), (NODES, ())])
 def test_a_taint_for_an_unknown_node_cannot_be_judged(nodes, lacking):
     assert gxsim.diff([*nodes, WEB], [*nodes, WEB, TAINT]).lacking == lacking

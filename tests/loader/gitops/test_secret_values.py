@@ -91,6 +91,7 @@ def test_a_transformed_value_is_replaced_and_a_node_selector_is_not():
     assert pod_spec(case)["nodeSelector"] == {"site": "otter.example"}
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("is_redacted", [False, True])
 @pytest.mark.parametrize("value", ["otter-1", "otter-2"])
 def test_beside_a_snapshot_only_a_changed_value_rolls_out(is_redacted, value):

@@ -93,6 +93,7 @@ def test_a_later_input_overrides_on_purpose(paths):
     assert any(note.code is NoteCode.DUPLICATE for note in case.notes)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("applied", "is_gap"), [("k8s/staging", False), ("k8s", True)])
 def test_apply_overrides_the_input_but_not_itself(applied, is_gap):
     write_environments()
@@ -163,6 +164,7 @@ def test_a_list_whose_dropped_items_are_no_objects_has_no_conflict():
     assert not conflicts(gxsim.load(b.write_text("web.yaml", text.replace('"items"', '"items": [1], "items"'))))
 
 
+@pytest.mark.slow_variations
 @pytest.mark.skipif(not shutil.which("helm"), reason="helm is not installed")
 @pytest.mark.parametrize(
     ("values", "is_gap"),

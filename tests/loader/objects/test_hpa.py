@@ -134,6 +134,7 @@ def test_scaling_by_hand_says_what_the_autoscaler_would_do(tmp_path: Path, repli
     assert f"HorizontalPodAutoscaler web {said}" in [note.reason for note in notes]
 
 
+@pytest.mark.slow
 def test_the_default_screen_offers_the_edit_that_keeps_the_requested_replicas(tmp_path: Path) -> None:
     file = saved(tmp_path, "a.json", node("a"), deployment(), autoscaler(4))
     edit = "shop/hpa/web:spec.maxReplicas=12"

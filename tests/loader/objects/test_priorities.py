@@ -142,6 +142,7 @@ def test_a_running_pod_may_have_another_priority_than_its_class(tmp_path: Path) 
     assert not refusals(placed(tmp_path, web_deployment(), priority_class("high", 9), old).beginning.notes)
 
 
+@pytest.mark.slow
 def test_a_priority_that_a_change_sets_is_said_first(tmp_path: Path) -> None:
     answer = gxsim.whatif(placed(tmp_path, web_deployment()).case, set="deploy/web:spec.template.spec.priority=5")
     assert len(refusals(answer.beginning.notes)) == 1

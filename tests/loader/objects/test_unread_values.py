@@ -114,6 +114,7 @@ def test_a_variable_counts_in_embedded_values_but_not_in_images_or_settings(data
     assert len(guessed(load(files, "prod"))) == count
 
 
+@pytest.mark.slow_variations
 @needs_helm
 @pytest.mark.parametrize(
     ("reference", "count"),
@@ -129,6 +130,7 @@ def test_helm_values_from_an_unread_source(reference, count):
     assert (len(guessed(case)), case.unrendered) == (count, ())
 
 
+@pytest.mark.slow_variations
 @needs_helm
 @pytest.mark.parametrize(("value", "count"), [("replicas", 1), ("password", 0)])
 def test_a_required_chart_value(value, count):
@@ -136,6 +138,7 @@ def test_a_required_chart_value(value, count):
     assert len(guessed(load(chart() | {"charts/app/templates/a.yaml": template}, "charts/app"))) == count
 
 
+@pytest.mark.slow
 @needs_helm
 def test_a_placeholder_in_a_values_file():
     files = chart() | {"charts/app/values.yaml": "memory: 1Gi\nreplicaCount: #{Replicas}#\n"}

@@ -37,11 +37,13 @@ def test_a_node_that_a_plan_tries_gets_one_too(cluster):
     assert start.state.requested[row, CPU] == 960
 
 
+@pytest.mark.slow
 def test_whatif_counts_it_and_finds_no_fault_in_it(cluster):
     result = gxsim.whatif(cluster, add_node=["like=b"])
     assert set(result.tables["findings"].columns["rule"]) == {"capacity"}
 
 
+@pytest.mark.slow
 def test_a_node_that_an_autoscaler_launches_gets_one(tmp_path):
     manager, pdb = longhorn(["n1"])
     manager["spec"]["containers"][0]["resources"] = {"requests": {"cpu": "480m"}}

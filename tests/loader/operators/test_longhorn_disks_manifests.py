@@ -22,6 +22,7 @@ def defaults(policy):
     return k8s.resource("ConfigMap", "lh/longhorn-default-setting", data=data)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("settings", "is_permanent"),
     [
@@ -36,6 +37,7 @@ def test_the_policy_is_read_from_the_defaults_of_the_chart(settings, is_permanen
     assert (worst_downtime_s(case, "shop") == math.inf) == is_permanent
 
 
+@pytest.mark.slow
 def test_the_proposed_policy_has_the_gain_that_the_chart_value_gives():
     gain = try_remedy(gxsim.load([*NODES, MANAGER, *DATABASE, defaults("do-nothing")]), "pod-deletion-policy")
     changed = gxsim.load([*NODES, MANAGER, *DATABASE, defaults(DELETE_BOTH)])

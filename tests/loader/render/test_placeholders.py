@@ -119,6 +119,7 @@ def test_a_required_value_of_a_chart_is_valid(helm):
     assert list_rejected_fields(load(files, "charts/app")) == []
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("name", ["schedule", "network", "part of a quantity"])
 def test_diff_rejects_no_new_manifest_for_its_placeholders(name):
     b.write_yaml("old/api.yaml", [b.deployment("shop/api")])

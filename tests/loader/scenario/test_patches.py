@@ -292,6 +292,7 @@ def test_no_bundled_file_or_recorded_snapshot_has_a_public_address() -> None:
     assert [address for address in found if ipaddress.ip_address(address).is_global] == []
 
 
+@pytest.mark.slow
 def test_a_deleted_node_is_not_taken_for_a_typing_error(tmp_path: Path) -> None:
     (tmp_path / "delete.yaml").write_text("{apiVersion: v1, kind: Node, metadata: {name: srv1117946}, $patch: delete}")
     file = tmp_path / "three-nodes.yaml"

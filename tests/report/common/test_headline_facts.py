@@ -9,12 +9,14 @@ from tests.support.answers import screen
 from tests.support.cases.healthy_snapshot import application, deployment, nodes, server, snapshot
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("replicas", "is_overridden"), [(40, True), (3, False)])
 def test_the_headline_says_that_an_hpa_overrides_the_scaling(replicas, is_overridden):
     result = gxsim.whatif(snapshot(*application(), b.hpa("shop/web", 2, 4)), scale=f"shop/web={replicas}")
     assert ("HPA overrides" in render(result).headline) == is_overridden
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("is_argo", [True, False])
 def test_a_canary_with_a_pause_has_no_duration(is_argo):
     def side(cpu):

@@ -45,6 +45,7 @@ def test_a_delay_of_one_subject_is_not_claimed_for_all():
     assert "new node" not in describe_mechanism(single_replica("a", pending(60)), single_replica("a"))
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("allocatable", "cause"), [({"cpu": "1"}, "enough free CPU"), ({"pods": 1}, "limit of pods")])
 def test_a_pod_that_fits_nowhere_reads_alike_after_a_failure_and_a_drain(allocatable, cause):
     objects = [k8s.node(name, **allocatable) for name in "ab"]

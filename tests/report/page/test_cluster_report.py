@@ -76,6 +76,7 @@ def written(survival):
     return write_plan(survival)
 
 
+@pytest.mark.slow
 def test_rows_agree_with_the_counts_before_and_after_the_plan(survival, written):
     cart, web = application_rows(survival, written, render(survival).risks)
     assert (written.plan.before.failing_applications, written.plan.after.failing_applications) == (("cart",), ())
@@ -104,12 +105,14 @@ def test_a_second_replica_without_evidence_is_one_decision_on_the_page(tmp_path)
     assert (page.count("a second replica, because"), page.count(TOLERATION_CAVEAT[1:])) == (1, 1)
 
 
+@pytest.mark.slow
 def test_no_application_is_green_if_a_failure_was_not_evaluated(survival):
     failures = (*survival.assessment.failures, JudgedFailure("d", Disruption.NODE, (), is_incomplete=True))
     _, web = application_rows(replace(survival, assessment=replace(survival.assessment, failures=failures)), None)
     assert (web.outcomes[0].text, web.target.text) == ("unknown", "undecided")
 
 
+@pytest.mark.slow
 def test_nothing_is_green_if_the_answer_rests_on_a_gap(survival, written):
     note = Note(category=UNKNOWN, subject="pods", reason="not rendered", gap=Gap((), GapReason.UNRENDERED))
     with_gap = replace(survival, beginning=survival.beginning.with_notes([note]))
@@ -117,6 +120,7 @@ def test_nothing_is_green_if_the_answer_rests_on_a_gap(survival, written):
     assert ['class="pill good"' in page for page in pages] == [True, False]
 
 
+@pytest.mark.slow
 def test_the_page_has_the_plan_and_no_local_folder(survival, written, cluster):
     files = survive_files(survival, written)
     assert "source.diff" in files["report.html"]
@@ -124,6 +128,7 @@ def test_the_page_has_the_plan_and_no_local_folder(survival, written, cluster):
     assert json.loads(files["result.json"])["plan"]["changes"]
 
 
+@pytest.mark.slow_variations
 def test_the_heading_has_the_context_and_time_of_the_snapshot(tmp_path):
     header = {"time": "2025-03-04T05:06:07Z", "context": HOSTILE, "kinds": ["Node", "Deployment", "Service"]}
     snapshot = {"apiVersion": "v1", "kind": "List", "metadata": {FIELD: header}, "items": [*NODES, *app("web", 3)]}
@@ -133,12 +138,14 @@ def test_the_heading_has_the_context_and_time_of_the_snapshot(tmp_path):
     assert "<h1>&#34;&gt;&lt;img" in page
 
 
+@pytest.mark.slow
 def test_assumed_nodes_get_no_map(survival, tmp_path):
     manifests = write_yaml(tmp_path / "cart.yaml", app("cart", 1))
     assumed = gxsim.survive(manifests, sizes=1, score=False, advise=False)
     assert ['id="nodes"' in survive_files(result)["report.html"] for result in (survival, assumed)] == [True, False]
 
 
+@pytest.mark.slow
 def test_a_blocked_drain_names_the_application_and_its_fix(cluster):
     plan = gxsim.upgrade(cluster, advise=False, max_downtime="1h")
     cart, web = drain_page.application_rows(

@@ -45,6 +45,7 @@ def test_a_name_that_no_pod_has_gives_no_endpoint(tmp_path: Path) -> None:
     assert place([written(tmp_path / "app.yaml", [SERVER], "http")]).beginning.unready_services == ("default/shop",)
 
 
+@pytest.mark.slow
 def test_check_gives_the_line_of_the_port_and_diff_that_of_the_new_service(tmp_path: Path) -> None:
     old, new = written(tmp_path / "old.yaml", None), written(tmp_path / "new.yaml", [SERVER])
     lines = new.read_text().splitlines()

@@ -243,6 +243,7 @@ def test_what_fails_from_the_start_with_a_service_without_endpoints_is_named(tmp
     assert answer.beginning.failing_services == ("shop/web",)
 
 
+@pytest.mark.slow
 def test_a_pod_that_waits_for_a_service_before_it_starts_waits_for_dns_too(tmp_path: Path) -> None:
     files = shop(tmp_path, need("web", "api", "start"), more=application("kube-dns", "b", "kube-system"))
     kill = {"kind": "PodChaos", "action": "pod-kill", "selector": {"workloads": ["web"]}, "at": "12m"}
@@ -307,6 +308,7 @@ def test_a_job_fails_without_what_it_needs(tmp_path: Path) -> None:
     assert gxsim.run(scenario(files, stop("b", at="15m", duration="20m"), expect=["failed(shop/dump) == 2"])).passed
 
 
+@pytest.mark.slow
 def test_a_new_pod_whose_probe_asks_a_service_is_not_ready_without_dns(tmp_path: Path) -> None:
     dns = application("kube-dns", "b", "kube-system")
     files = shop(tmp_path, need("web", "api", "ready"), more=dns, readinessProbe=PROBE)

@@ -55,6 +55,7 @@ def test_no_part_of_a_password_is_taken_for_a_host_for_certain(password):
     assert {host.name for host in hosts if host.certain} <= {"db"}
 
 
+@pytest.mark.slow
 @given(st.lists(st.sampled_from([*'a1:/@.,=;[]$({ \n"#-ß', "://", "host", ".svc", "nc ", "PASSWORD"])).map("".join))
 def test_any_text_can_be_read(text):
     assert all(host.name and " " not in host.name for host in extract_hosts(text, "A_URL"))

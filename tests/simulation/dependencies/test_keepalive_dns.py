@@ -35,6 +35,7 @@ def test_a_liveness_probe_fails_until_dns_is_back(tmp_path: Path, action: str) -
     assert explain_failure(load(files), "svc/web", "18m").first_cause == "Node/b"
 
 
+@pytest.mark.slow
 def test_a_liveness_probe_of_an_older_container_goes_on(tmp_path: Path) -> None:
     files = shop(tmp_path, need("web", "cache", "alive"), more=DNS, livenessProbe=PROBE)
     result = gxsim.run(scenario(files, stop("b"), kill("web", at="5m")))
@@ -42,6 +43,7 @@ def test_a_liveness_probe_of_an_older_container_goes_on(tmp_path: Path) -> None:
     assert [state for from_s, _, state in intervals(result, "shop/web") if from_s >= 600] == ["may fail"]
 
 
+@pytest.mark.slow
 def test_a_workload_of_new_pods_fails_and_so_do_probes_that_ask_it(tmp_path: Path) -> None:
     files = shop(tmp_path, need("api", "cache"), need("web", "api", "ready"), more=DNS, readinessProbe=PROBE)
     result = gxsim.run(scenario(files, stop("b"), kill("api"), expect=["no_endpoint(shop/web) > 7m"]))
@@ -49,6 +51,7 @@ def test_a_workload_of_new_pods_fails_and_so_do_probes_that_ask_it(tmp_path: Pat
     assert result.passed
 
 
+@pytest.mark.slow
 def test_a_workload_of_new_pods_only_may_fail_where_its_need_is_inferred(tmp_path: Path) -> None:
     files = shop(tmp_path, more=DNS, env=[{"name": "CACHE_HOST", "value": "cache"}])
     result = gxsim.run(scenario(files, stop("b"), kill("web")))

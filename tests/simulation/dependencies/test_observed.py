@@ -111,6 +111,7 @@ def test_calls_of_several_clusters_are_not_merged(inputs):
         gxsim.graph(inputs([trace("web", "cart", cluster=name) for name in ("prod", "test")]))
 
 
+@pytest.mark.slow
 def test_the_caller_is_at_risk_until_the_exported_entry_is_confirmed(inputs, tmp_path):
     def state_of_web(files):
         failing = gxsim.lose(files, "b", advise=False).tables["failing"].rows()

@@ -386,6 +386,7 @@ def lasting(folder: Path, objects: list[Object], lost: str) -> tuple[str, str]:
     return (STATES[last[0].state], last[-1].vertex.qualified_name) if last else ("works", "")
 
 
+@pytest.mark.slow
 def test_a_caller_on_the_host_network_is_refused_once_its_target_is_on_another_node(tmp_path: Path) -> None:
     pinned = workload("checkout", nodeSelector={"kubernetes.io/hostname": "n1"}, hostNetwork=True)
     cart = workload("cart", "n1")

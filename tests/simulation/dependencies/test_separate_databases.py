@@ -38,6 +38,7 @@ def test_replicas_of_the_model_make_the_loss_harmless(tmp_path):
     assert not answer.beginning.separate_databases
 
 
+@pytest.mark.slow
 def test_check_has_an_error_at_the_selector_where_the_model_states_it(tmp_path):
     assert findings(gxsim.check(files(tmp_path))) == [("error", "cluster.yaml", 5)]
 
@@ -96,6 +97,7 @@ def test_a_pod_with_data_that_is_none_of_the_workload_is_refused(tmp_path):
         gxsim.check(files(tmp_path, podsWithData=["dv-0"]))
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("changes", [{"old": SELECTOR, "new": ONE_POD}, {"podsWithData": ["db-0"]}])
 def test_requests_fail_while_the_volume_that_they_need_is_down(tmp_path, changes):
     answer = gxsim.lose(files(tmp_path, **changes), "a", duration_s="4h")
@@ -175,6 +177,7 @@ def test_a_second_replica_is_no_standby_where_the_model_names_the_pods_with_data
     assert any(note.reason == Like("...Model...") for note in beginning.notes) != has_named_pods
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("before", "after"), [(1, 3), (3, 1)])
 def test_whatif_names_the_databases_that_are_separate_after_the_change(tmp_path, before, after):
     model = own(tmp_path, "Model", stores=[{"name": "own", "namespace": "default", "workload": "db", "source": "test"}])

@@ -204,6 +204,7 @@ def test_the_indexes_after_a_run_equal_a_scan_of_all_rows(seed, tmp_path):
     assert list(workloads_without_service(state).items()) == unselected
 
 
+@pytest.mark.slow
 def test_an_evaluated_failure_is_freed_without_the_garbage_collector(tmp_path):
     states = []
 

@@ -46,6 +46,7 @@ def leader_before(result, group, time_s):
     return next(term["leader"] for term in terms if term["from_s"] < time_s <= term["to_s"])
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("seed", [1, 2])
 @pytest.mark.parametrize(
     ("kind", "action", "group", "prefix"),
@@ -68,6 +69,7 @@ def test_a_node_fault_hits_the_node_of_the_leading_pod():
     assert find_hits(result) == [(60, (result.timeline.node_names[result.timeline.at("pod_node", 0)[pod]],))]
 
 
+@pytest.mark.slow
 def test_a_fault_waits_for_an_election_but_not_for_a_quorum():
     faults = [on_leader("NodeChaos", "node-stop", "hosts", at=at) for at in ("60s", "60.1s", "2m")]
     first, second, third = find_hits(gxsim.simulate(build_case(*faults)))

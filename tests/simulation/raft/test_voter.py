@@ -137,6 +137,7 @@ def test_a_log_of_runs_is_a_list_of_terms(mine: list[int], theirs: list[int], in
     assert terms(log) == wanted
 
 
+@pytest.mark.slow
 @given(st.lists(st.integers(1, 4), max_size=10), st.integers(0, 12), st.integers(0, 5))
 def test_the_last_index_before_a_term_is_found(raw: list[int], index: int, term: int) -> None:
     entries = sorted(raw)

@@ -144,6 +144,7 @@ def test_etcd_is_down_from_its_quota_on(tmp_path, growth, days):
     assert [round(impact.outage.start_s / DAY_S) for impact in result.impacts if impact.is_down] == days
 
 
+@pytest.mark.slow
 def test_a_primary_with_a_full_wal_volume_is_not_said_to_carry_on(tmp_path):
     model = d.write_model(tmp_path, growth=[WAL])
     case = d.load_manifests(tmp_path, [d.cloudnative_pg(walStorage={"size": "1Gi"})], model)

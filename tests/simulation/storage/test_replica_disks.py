@@ -171,6 +171,7 @@ def measured_case(tmp_path, size_gi, days):
     return load(tmp_path, *objects, also=[usage])
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("size_gi", "small"), [(150, ["b"]), (5000, []), (0, [])])
 def test_measured_growth_gets_no_resize_that_a_disk_cannot_take(tmp_path, size_gi, small):
     case = measured_case(tmp_path, size_gi, days=4)

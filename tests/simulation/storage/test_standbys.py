@@ -16,6 +16,7 @@ CRASH = {"kind": "PodChaos", "action": "container-kill", "selector": {"pods": {"
 QUOTA = "{apiVersion: v1, kind: ResourceQuota, metadata: {name: q}, spec: {hard: {persistentvolumeclaims: '1'}}}"
 
 
+@pytest.mark.slow_variations
 def test_the_slot_of_a_lost_standby_fills_the_disk_of_the_primary(tmp_path: Path) -> None:
     disk = first(gxsim.run(scenario(tmp_path, replicated(), stop("b"), horizon="292h")), "disks", node="a")
     assert disk["pressure_from_s"] == pytest.approx((1 + (0.95 * 160 - 18.5) / 12) * DAY_S, abs=60)

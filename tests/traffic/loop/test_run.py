@@ -136,6 +136,7 @@ def test_events_come_in_order_of_time_whatever_is_moved_and_removed(steps: list[
     assert found == sorted(wanted, key=wanted.get)
 
 
+@pytest.mark.slow
 @given(st.floats(0, 1e6))
 def test_one_duration_has_the_bin_that_it_has_in_an_array(duration_s: float) -> None:
     assert bin_index(duration_s) == bin_indices(np.array([duration_s]))[0]

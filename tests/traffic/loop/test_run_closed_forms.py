@@ -243,6 +243,7 @@ def test_failures_of_a_pod_without_connections_begin_with_that_pod(tmp_path: Pat
 # ---- pods that come and go -------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow_variations
 def test_requests_lost_in_a_rollout_without_a_missing_endpoint_do_not_fail_from_the_start(tmp_path: Path) -> None:
     restart = {"kind": "Operation", "action": "rollout-restart", "selector": {"workloads": [SCALED]}, "at": "60s"}
     slow = station(FRONT, "10s", acceptsWhileStopping=True, endpointDelay="0s")

@@ -137,6 +137,7 @@ def test_no_queue_grows_for_ever_where_the_lasting_load_is_served(tmp_path: Path
     assert not any(tables["paths"].columns["endless_queue_percent"])
 
 
+@pytest.mark.slow
 def test_the_pods_of_a_rollout_are_not_counted_together(tmp_path: Path) -> None:
     tables = gxsim.paths(shop(tmp_path, {"rate": 10}, station=GRACEFUL, faults=[ROLLOUT])).tables
     assert list(tables["stations"].columns["pods"]) == [3]

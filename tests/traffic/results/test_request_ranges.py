@@ -10,6 +10,7 @@ from gxsim.traffic.results.request_ranges import path_metrics
 from tests.support.small_world import small_world
 
 
+@pytest.mark.slow
 def test_a_single_run_records_its_seed(tmp_path: Path) -> None:
     answer = paths(small_world(tmp_path), seed=3)
     assert answer.beginning is not None

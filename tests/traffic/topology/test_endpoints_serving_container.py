@@ -132,6 +132,7 @@ def test_an_inferred_call_that_finds_no_pod_may_fail(tmp_path: Path, called: lis
     assert [(row["step"], row["certain"]) for row in answer.tables["request_failures"].rows()] == [("shop/web", False)]
 
 
+@pytest.mark.slow_variations
 def test_more_replicas_are_not_advised_for_what_a_rollout_refuses(tmp_path: Path) -> None:
     answer = played(tmp_path, ROLLOUT, web(container("app", 80), replicas=1))
     assert (failed(answer), findings(answer)) == (REFUSED, [])

@@ -20,6 +20,7 @@ def test_stalls_inside_client_spans_are_removed(tmp_path, host, limit, highest_s
     assert lowest_s <= path.calls[0].samples.response_s.mean() <= highest_s
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("quiet_milli", "busy_milli", "base_milli", "capacity"),
     [(80, 140, 60, 22), (20, 125, 0, 16), (120, 125, None, 16)],

@@ -45,6 +45,7 @@ def test_runs_are_unbroken_stretches_of_true() -> None:
     assert (first.tolist(), past.tolist()) == ([0, 3], [2, 4])
 
 
+@pytest.mark.slow_variations
 @given(st.lists(st.integers(0, 4), min_size=1, max_size=5))
 def test_tolerated_nodes_agree_with_trying_every_subset(members_by_node: list[int]) -> None:
     voters = sum(members_by_node)

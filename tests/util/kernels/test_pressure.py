@@ -1,6 +1,7 @@
 """Disk pressure: thresholds, image garbage collection, eviction order and recovery."""
 
 import numpy as np
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -63,6 +64,7 @@ def test_critical_and_static_pods_stay() -> None:
     assert order.tolist() == [1]
 
 
+@pytest.mark.slow
 @given(st.lists(st.tuples(st.integers(0, 3), st.integers(0, 3), st.integers(0, 2)), min_size=1, max_size=8))
 def test_the_order_is_that_of_comparing_pods_one_by_one(pods: list[tuple[int, int, int]]) -> None:
     usage, request, priority = (np.array([pod[i] for pod in pods], float) for i in range(3))

@@ -80,6 +80,7 @@ def test_quorum_simulates_hidden_elections_later_and_alike_in_any_order(tmp_path
     assert {name: table.columns for name, table in repickle(result).tables.items()} == backwards
 
 
+@pytest.mark.slow
 def test_headroom_fails_pairs_of_nodes_only_for_its_full_table(tmp_path):
     objects = [*(builders.node(name, cpu="4") for name in "abc"), builders.deployment("shop/web", 3, cpu="1")]
     path = builders.write_yaml(tmp_path / "cluster.yaml", objects)

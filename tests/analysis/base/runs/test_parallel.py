@@ -141,6 +141,7 @@ def test_a_choice_lasts_for_its_block_and_for_the_functions_that_keep_it():
     assert (get_workers(), later()) == (AUTOMATIC, WorkerChoice(jobs=3))
 
 
+@pytest.mark.slow
 def test_tables_that_are_read_later_keep_the_jobs_of_survive(started):
     result = gxsim.survive(SHOP, sizes=1, jobs=2, advise=False)
     started.clear()

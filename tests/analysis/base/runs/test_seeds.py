@@ -14,6 +14,7 @@ def case(tmp_path):
     return resolve_case(builders.write_list(tmp_path / "cluster.json", objects))
 
 
+@pytest.mark.slow
 def test_the_default_seed_reproduces_a_drain(case):
     first = gxsim.drain(case, "a")
     assert gxsim.drain(case, "a", seed=first.seed).table("evictions").equals(first.table("evictions"))

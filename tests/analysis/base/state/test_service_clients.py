@@ -133,6 +133,7 @@ def build_deployment_config(name, on, **options):
     return [*b.running(b.workload("ReplicationController", f"shop/{name}-1", **options), on), b.service(f"shop/{name}")]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("caller_nodes", "is_down"), [([], False), (["n0", "n1"], True)])
 def test_a_deployment_config_at_zero_is_down_only_if_a_running_workload_needs_it(tmp_path, caller_nodes, is_down):
     caller = build_deployment_config("signup", caller_nodes, containers=call("prizes"))

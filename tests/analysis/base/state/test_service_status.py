@@ -83,6 +83,7 @@ def test_an_export_without_pods_cannot_show_that_a_service_is_down(tmp_path):
     assert gxsim.place(b.write_list(tmp_path / "export.json", objects)).beginning.services["shop/flags"] is UNKNOWN
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("rough_availability")
 def test_an_unused_service_is_no_outage(tmp_path):
     assert gxsim.availability(write_snapshot(tmp_path, [FLAGS])).verdict < Verdict.OUTAGE

@@ -146,6 +146,7 @@ def test_no_load_is_offered_while_all_requests_fail(db):
     assert "can carry" not in screen(result)
 
 
+@pytest.mark.slow
 def test_the_load_of_the_other_paths_is_offered_if_only_one_is_down():
     paths = [
         {"name": "page", "share": 0.5, "steps": ["shop/web"]},

@@ -95,6 +95,7 @@ def test_pods_without_a_limit_use_idle_cpu(tmp_path):
     assert summarise(result)[NOW] == (8.0, 8.0, Bottleneck.BUSY_NODES)
 
 
+@pytest.mark.slow
 def test_lasting_overload_after_a_node_failure_is_at_risk(tmp_path):
     nodes = ("a1", "b1")
     result = gxsim.headroom(load_cluster(tmp_path, *web(600, on=nodes * 2), nodes=nodes, cpu="2"))

@@ -64,6 +64,7 @@ def test_each_reason_names_only_its_own_nodes(tmp_path, objects):
     assert why == "a local volume is on the node (db-0 and db-1); data/debug can run on no other node (db-2)"
 
 
+@pytest.mark.slow
 def test_without_prices_idle_capacity_is_counted_in_nodes(tmp_path):
     nodes = [b.node(f"web-{number}", cpu="8" if number else "4", labels={POOL: "web"}) for number in range(14)]
     result = size(tmp_path, [*nodes, *build_app("web", [0], "500m", "1Gi")])
@@ -85,6 +86,7 @@ def test_a_shortage_in_one_pool_withholds_the_saving_of_another(tmp_path, object
     assert "shop/batch" in next(row["why"] for row in result.idle.rows() if row["part"] == "withheld" and row["nodes"])
 
 
+@pytest.mark.slow
 def test_a_cluster_that_lacks_nodes_keeps_idle_capacity_off_the_screen(tmp_path, objects):
     batch = [*build_pool("batch", [4, 4]), *build_app("batch", [0, 1], "3", "2Gi")]
     result = size(tmp_path, batch)

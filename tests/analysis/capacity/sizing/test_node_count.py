@@ -64,6 +64,7 @@ def test_nodes_with_local_volumes_are_a_constraint():
     assert read_counts(result, "db") == {"requests": 0.3, "packing": 0.7, "constraints": 2}
 
 
+@pytest.mark.slow
 def test_another_pool_keeps_its_nodes_and_takes_no_pods():
     anywhere = b.running(b.deployment("shop/any", cpu="1"), ["web-0", "web-1", "web-0"])
     objects = b.snapshot(*build_pool("web", [4, 2]), *build_pool("spare", [8, 8]), *anywhere)
@@ -86,6 +87,7 @@ def test_what_preemption_saves_is_charged_to_the_large_pod():
     assert "shop/db" in read_why(result, "large_pod")
 
 
+@pytest.mark.slow
 def test_the_spares_of_a_small_pool_are_for_the_failure():
     """Twelve nodes have more pairs than are tried, and the pair of GPU nodes is the smallest."""
     gpus = [gpu_node("gpu", labels={POOL: "gpu"}), gpu_app("ml/train")]

@@ -99,6 +99,7 @@ def test_plain_size_says_that_only_some_orders_survive_a_node_failure():
     assert_fits_screen(text)
 
 
+@pytest.mark.slow
 def test_nodes_are_added_until_every_order_fits():
     result = gxsim.size(tight_cluster(), survive="node")
     assert (result.verdict, result.added_nodes, result.depends_on_order) == (Verdict.AT_RISK, 1, False)
@@ -137,6 +138,7 @@ def test_forecast_buys_the_node_that_some_orders_need(api_spec, nodes):
     assert [(step.month, step.nodes) for step in plan.steps] == [(0, 1)] * nodes
 
 
+@pytest.mark.slow
 def test_forecast_tries_orders_in_the_months_between():
     cluster = tight_cluster(*b.snapshot(b.node("d", cpu="2500m")))
     plan = gxsim.forecast(cluster, remove_node="d@2027-03", start="2027-01-01", horizon_days="4mo").plan
@@ -178,6 +180,7 @@ def test_a_failure_beyond_the_largest_ones_is_checked():
     assert [(shortage.failure, shortage.workload) for shortage in checked.shortages] == [("small", "shop/db")]
 
 
+@pytest.mark.slow
 def test_a_shortage_in_the_first_order_does_not_depend_on_the_order():
     large = [b.node(f"large-{number}", cpu="8") for number in range(MAX_NODE_SETS)]
     small = b.node("small", cpu="1", memory="1Gi", pods="5", labels={"disk": "ssd"})

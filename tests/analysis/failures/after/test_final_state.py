@@ -53,6 +53,7 @@ def index_change(reply, by, column):
     return {(row["group"], row["subgroup"]): (row[f"old_{column}"], row[f"new_{column}"]) for row in rows}
 
 
+@pytest.mark.slow
 def test_a_failed_node_stays_with_its_stuck_pods_but_without_the_replaced_ones(cluster):
     after = cluster.lose("big", advise=False).after
     assert dict(zip(after.nodes.node, after.nodes.ready, strict=True)) == {"big": False, "medium": True, "small": True}
@@ -62,6 +63,7 @@ def test_a_failed_node_stays_with_its_stuck_pods_but_without_the_replaced_ones(c
     assert cluster.nodes.ready.all()
 
 
+@pytest.mark.slow
 def test_a_repaired_node_is_ready_again_and_the_moment_is_named(cluster):
     failure = cluster.lose("big", minutes=20, advise=False)
     assert failure.after.nodes.ready.all()
@@ -88,6 +90,7 @@ def test_the_free_capacity_of_a_drained_node_does_not_count(cluster):
     assert "medium is the fullest" not in str(drain.capacity("node"))
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("shapes", [(), ("m6i.xlarge",), ("cpu=4,memory=16Gi",)])
 def test_no_node_is_offered_in_a_zone_that_is_still_down(cluster, shapes):
     for target, zones in (("zone/a", {"b"}), ("big", {"a", "b"})):
@@ -95,18 +98,21 @@ def test_no_node_is_offered_in_a_zone_that_is_still_down(cluster, shapes):
         assert {offer.zone for offer in offers} == zones
 
 
+@pytest.mark.slow
 def test_added_nodes_go_to_a_zone_that_is_down_only_by_name(cluster):
     after = cluster.lose("zone/a", advise=False).after
     assert set(after.add_nodes("m6i.xlarge", 3).nodes.query("ready").zone) == {"b"}
     assert set(after.add_nodes("m6i.xlarge,zone=a").nodes.query("ready").zone) == {"a", "b"}
 
 
+@pytest.mark.slow
 def test_a_second_failure_starts_from_the_first(cluster):
     assert not len(cluster.lose("medium", advise=False).pending_at_end)
     after = cluster.lose("big", advise=False).after.lose("medium", advise=False).after
     assert after.pods.query("node == ''").workload.value_counts().to_dict() == {"shop/search": 1, "shop/web": 1}
 
 
+@pytest.mark.slow
 def test_a_change_or_another_model_keeps_the_failure(cluster):
     after = cluster.lose("big", advise=False).after
     assert list_pods(after.set("model:kubelet.start", "2s")) == list_pods(after)
@@ -115,6 +121,7 @@ def test_a_change_or_another_model_keeps_the_failure(cluster):
     assert scaled.nodes.ready.sum() == 2
 
 
+@pytest.mark.slow
 def test_no_pool_launches_a_node_in_a_zone_that_is_still_down(tmp_path):
     in_a = {"nodeSelector": {b.ZONE: "a"}}
     objects = [
@@ -129,6 +136,7 @@ def test_no_pool_launches_a_node_in_a_zone_that_is_still_down(tmp_path):
     assert after.pods.query("node == ''").workload.tolist() == ["shop/pinned"]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     "ask",
     [
@@ -150,6 +158,7 @@ def test_a_saved_cluster_has_the_same_pods_and_totals_and_no_credential(cluster,
     assert file.stat().st_mode & 0o077 == 0
 
 
+@pytest.mark.slow
 def test_a_saved_cluster_keeps_the_demand_of_pods_that_are_gone(path, tmp_path):
     pods = gxsim.cluster(path).pods.query("kind == 'Deployment'")
     usage = {"workload": pods.workload.unique(), "cpu": [0.5, 0.25], "memory": 2**28}
@@ -168,6 +177,7 @@ def save_objects(cluster, tmp_path):
     return {(obj["kind"], obj["metadata"]["name"]): obj for obj in objects if "name" in obj.get("metadata", {})}
 
 
+@pytest.mark.slow
 def test_only_the_failed_node_is_saved_as_unreachable(cluster, tmp_path):
     saved = save_objects(cluster.lose("big", advise=False).after, tmp_path)
     assert {taint["key"] for taint in saved["Node", "big"]["spec"]["taints"]} == {"node.kubernetes.io/unreachable"}
@@ -254,6 +264,7 @@ def test_the_gaps_of_the_input_remain(path, tmp_path):
         assert gaps <= {gap.objects for gap in other.place().answer.beginning.gaps}
 
 
+@pytest.mark.slow
 def test_answers_without_a_change_or_a_plan_have_no_cluster_afterwards(cluster):
     with pytest.raises(ScenarioError, match="only the answers of"):
         _ = cluster.headroom().after
@@ -261,6 +272,7 @@ def test_answers_without_a_change_or_a_plan_have_no_cluster_afterwards(cluster):
         _ = cluster.size("cpu=1,memory=1Gi,max=1", scale="shop/web=40").after
 
 
+@pytest.mark.slow
 def test_what_is_down_or_pending_has_its_own_group(cluster):
     failure = cluster.lose("big", advise=False)
     assert index_change(failure, "zone", "allocatable_cpu_milli")["b", ""] == (6000, 6000)
@@ -273,6 +285,7 @@ def test_what_is_down_or_pending_has_its_own_group(cluster):
     assert (whose["storage", "(down)"], whose["retail", "(pending)"]) == ((0, 1), (0, 1))
 
 
+@pytest.mark.slow
 def test_moves_are_summed_by_group_and_new_replicas_are_none(cluster):
     left = len(cluster.pods.query("workload == 'shop/web' and node == 'big'"))
     moves = cluster.lose("big", advise=False).capacity("zone").moves_by_group
@@ -293,6 +306,7 @@ def test_invalid_keys_are_rejected(cluster, by):
         cluster.capacity(by)
 
 
+@pytest.mark.slow
 def test_a_long_table_still_shows_what_is_down(tmp_path):
     nodes = [b.node(f"n{number:02}", cpu=str(2 + number)) for number in range(40)]
     pinned = b.stateful_set("data/db", 1, cpu="1", pod_spec={"nodeSelector": {b.HOSTNAME: "n00"}})
@@ -301,11 +315,13 @@ def test_a_long_table_still_shows_what_is_down(tmp_path):
         assert "(down)" in screen(reply.answer)
 
 
+@pytest.mark.slow
 def test_the_chart_has_a_row_for_each_group(cluster):
     ax = cluster.lose("big", advise=False).capacity("zone").plot().axes[0]
     assert [label.get_text() for label in ax.get_yticklabels()] == ["b", "a", "(down)", "(pending)"]
 
 
+@pytest.mark.slow
 def test_the_explorer_has_the_cluster_with_and_without_the_failure(cluster):
     explorer = cluster.explore()
     assert explorer.after is explorer.cluster
@@ -313,6 +329,7 @@ def test_the_explorer_has_the_cluster_with_and_without_the_failure(cluster):
     assert (explorer.cluster.nodes.ready.sum(), explorer.after.nodes.ready.sum()) == (3, 2)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "words",
     [
@@ -340,6 +357,7 @@ def test_a_command_compares_the_totals_and_writes_the_snapshot(path, monkeypatch
     assert PASSWORD not in (path.parent / "out/after.json").read_text()
 
 
+@pytest.mark.slow
 def test_the_snapshot_of_an_answer_is_no_input_of_its_folder(path):
     before = list_pods(gxsim.cluster(path.parent))
     CliRunner().invoke(app, ["whatif", "--scale", "shop/web=5", "-f", str(path), "--out", str(path.parent / "out")])
@@ -347,6 +365,7 @@ def test_the_snapshot_of_an_answer_is_no_input_of_its_folder(path):
     assert list_pods(gxsim.cluster(path.parent)) == before
 
 
+@pytest.mark.slow
 def test_lose_names_the_node_of_each_replacement(cluster):
     failure = cluster.lose("big", advise=False)
     moved = failure.pods.query("outcome == 'moved'")

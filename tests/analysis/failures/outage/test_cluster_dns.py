@@ -22,6 +22,7 @@ def write_cluster(tmp_path, dns_nodes):
     return builders.write_list(tmp_path / "cluster.json", objects)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("dns_nodes", "is_kept"), [("ab", True), ("aa", False), ("bc", False)])
 def test_dns_is_kept_if_it_loses_some_but_not_all_pods(tmp_path, dns_nodes, is_kept):
     cluster = write_cluster(tmp_path, dns_nodes)

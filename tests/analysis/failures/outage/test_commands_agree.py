@@ -58,6 +58,7 @@ def example(request, tmp_path_factory) -> Example:
     return Example(cluster, files, losses)
 
 
+@pytest.mark.slow
 def test_tables_of_lose_and_run(example):
     for loss in example.losses.values():
         outages = [outage for outage in loss.outages if outage.kind is OutageKind.SERVICE]
@@ -74,6 +75,7 @@ def test_tables_of_lose_and_run(example):
             )
 
 
+@pytest.mark.slow
 def test_survive(example):
     survival = example.survival
     outages = {
@@ -86,6 +88,7 @@ def test_survive(example):
     assert unsafe == {node: loss.is_outage for node, loss in example.losses.items()}
 
 
+@pytest.mark.slow
 def test_availability(example):
     cut_sets = gxsim.availability(example.files).cut_sets
     for node in example.losses:
@@ -94,6 +97,7 @@ def test_availability(example):
             assert {row["subject"] for row in rows if row["kind"] == label} == example.down(node, kind), node
 
 
+@pytest.mark.slow
 def test_advise(example):
     """Each object appears with the node that takes it down longest, or as a beneficiary of another object's fix."""
     advice = gxsim.advise(example.files, tries=1)
@@ -108,6 +112,7 @@ def test_advise(example):
     assert down & example.cluster.placement.keys() <= named
 
 
+@pytest.mark.slow
 def test_check(example):
     """``check`` does not simulate, so it sees the immediate outages. It lists lone replicas separately."""
     rows = [row for row in gxsim.check(example.files).tables["single_points"].rows() if row["state"] == "fails"]
@@ -206,6 +211,7 @@ def assert_lose_lists_the_impacts_of(survival) -> None:
         assert list(impacts_table(damage.impacts).rows()) == expected
 
 
+@pytest.mark.slow
 def test_lose_and_survive_list_the_same_impacts(example):
     assert_lose_lists_the_impacts_of(example.survival)
 

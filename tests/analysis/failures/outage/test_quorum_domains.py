@@ -64,6 +64,7 @@ def test_quorum_and_lose_agree_for_every_domain(tmp_path, seed):
     assert critical_domains(gxsim.quorum(case)) == simulated
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["zone", "region", "domain"])
 def test_a_larger_domain_is_a_warning_with_and_without_a_node_target(kind):
     case = gxsim.load(two_members_together(kind))
@@ -85,6 +86,7 @@ def test_the_only_region_is_no_failure_domain():
     assert gxsim.quorum(nodes).verdict is Verdict.OK
 
 
+@pytest.mark.slow
 def test_a_zone_target_replaces_the_warning_only_for_zones():
     suite = builders.document("Suite", expect=["unavailable(*, zone) <= 1m"])
     zonal, regional = (
@@ -94,6 +96,7 @@ def test_a_zone_target_replaces_the_warning_only_for_zones():
     assert (len(zonal.quorum_warnings), len(regional.quorum_warnings)) == (0, 1)
 
 
+@pytest.mark.slow
 def test_an_exception_accepts_the_warning():
     suite = builders.document(
         "Suite",

@@ -41,6 +41,7 @@ def test_a_reboot_meets_a_target_only_if_the_store_unseals_itself(options, verdi
     assert (result.verdict, result.assessment.fails) == (verdict, verdict is not Verdict.OK)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("options", "fails"), [({}, True), (AUTO_UNSEAL, False)])
 def test_an_upgrade_fails_without_auto_unseal(options, fails):
     plan = gxsim.upgrade(build_store(1, **options), advise=False)
@@ -48,6 +49,7 @@ def test_an_upgrade_fails_without_auto_unseal(options, fails):
     assert ("unseal" in upgrade_answer(plan, with_fixes=False).headline) == fails
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("probe", "is_blocked"), [(STATUS, True), (TCP, False)])
 def test_a_pdb_waits_for_a_sealed_member_only_if_its_probe_fails(probe, is_blocked):
     plan = gxsim.upgrade(build_store(3, probe), advise=False)
@@ -62,12 +64,14 @@ def test_the_fix_is_to_unseal_and_not_to_add_members():
     assert {str(adviser.propose(cause)[0]).lower() for cause in plan.root_causes} == {UNSEAL}
 
 
+@pytest.mark.slow
 def test_a_rollout_seals_the_store_but_a_new_member_does_not():
     objects = build_store(3)
     assert gxsim.whatif(objects, set="keys/bao:spec.template.spec.containers[0].image=openbao/openbao:3").fails_on()
     assert not gxsim.whatif(objects, scale="keys/bao=5").fails_on()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("options", "is_store_first"), [({}, True), (AUTO_UNSEAL, False)])
 def test_a_blocked_upgrade_names_only_an_endless_outage_before_its_blocker(options, is_store_first):
     blocker = [b.deployment("shop/api", 1), b.pdb("shop/api", minAvailable=1)]

@@ -52,11 +52,13 @@ def test_check_fixes_the_most_important_outage_of_a_node(inspection):
     assert rank_outages(inspection, [STAGING, DASHBOARD, BLOG, DATABASE]) == [DATABASE, BLOG, DASHBOARD, STAGING]
 
 
+@pytest.mark.slow
 def test_survive_ranks_a_needed_database_above_a_blog_that_has_a_host():
     worst = gxsim.survive(company(web=app("shop/web", "13"))).unsafe()
     assert [damage.label for damage in worst] == [NAMES[1], NAMES[0]]
 
 
+@pytest.mark.slow
 def test_the_advice_of_a_failure_begins_with_the_most_important_workload():
     advice = gxsim.lose(company(db=app("shop/orders", "1")), NAMES[0]).advice["advice"]
     objects = [row["object"] for row in advice.rows()]

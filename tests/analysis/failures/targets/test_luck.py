@@ -247,6 +247,7 @@ def test_the_slowest_heartbeat_decides_whatever_the_seed():
     assert judged_s == pytest.approx([55 + 30 + 2] * 12, abs=0.1)
 
 
+@pytest.mark.slow
 def test_a_rule_in_place_of_luck_is_tried():
     [fix] = survive([*web(), placed("a1", "b1")]).fixes.rows()
     assert (fix["label"], fix["options"], fix["after"]) == ("Fix", "--with zone-spread=shop/web", 0)

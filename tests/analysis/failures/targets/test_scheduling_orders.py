@@ -87,6 +87,7 @@ def compare(sweep, nodes, budget, **options):
     return compare_orders(sweep, failures, budget, Judge(Suite(), get_classifier(sweep.start)), **options)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("seed", range(4))
 def test_a_sweep_describes_the_worst_order_whichever_comes_first(seed, monkeypatch):
     monkeypatch.setattr("gxsim.analysis.base.runs.order_search.MAX_RUNS", 2 * MIN_RUNS)
@@ -104,6 +105,7 @@ def test_a_failure_without_budget_is_listed_unless_the_verdict_is_decided():
     assert (decided.uncompared, decided.is_cut_short) == ((), True)
 
 
+@pytest.mark.slow
 def test_a_decided_verdict_leaves_the_budget_alone(monkeypatch):
     monkeypatch.setattr("gxsim.analysis.base.runs.order_search.MAX_RUNS", 2 * MIN_RUNS)
     objects = [*app("shop/api", "3", "ac", priority=9), *app("shop/web", "1", "ac", priority=9)]
@@ -114,6 +116,7 @@ def test_a_decided_verdict_leaves_the_budget_alone(monkeypatch):
         assert (len(orders.worst), budget.spent == 0) == (2, is_decided)
 
 
+@pytest.mark.slow
 def test_a_preemption_is_repeated_although_a_pool_adds_a_node_and_the_verdict_is_decided(monkeypatch):
     monkeypatch.setattr("gxsim.analysis.base.runs.order_search.MAX_RUNS", 2 * MIN_RUNS)
     nodes = [node_pools.karpenter_node(name, cpu=cpu) for name, cpu in {"a": "4", "b": "3", "d": "4"}.items()]
@@ -125,6 +128,7 @@ def test_a_preemption_is_repeated_although_a_pool_adds_a_node_and_the_verdict_is
     assert "shop/search" in worst.races.columns["object"]
 
 
+@pytest.mark.slow
 def test_the_preemptor_of_a_service_is_named():
     sweep = sweep_preemption()
     runs = sweep.inspect(node_failures(sweep.start.state)[0]).try_orders(WorkBudget(0), decides_verdict=True)

@@ -63,6 +63,7 @@ STORES = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("options", "is_severe"), STORES)
 def test_draining_or_removing_a_node_fails_if_a_datastore_loses_its_files(options, is_severe):
     cluster = write_cluster(*b.running(build_workload(**options), ["a"]))
@@ -79,6 +80,7 @@ def test_a_rollout_that_erases_a_datastore_is_an_error(name, verdict):
     assert (result.verdict, result.fails) == (verdict, verdict is Verdict.DATA_LOSS)
 
 
+@pytest.mark.slow
 def test_lost_data_leads_the_headline():
     cluster = write_cluster(*b.running(build_workload(), ["a"]), *build_web(**PINNED))
     drained = drain_answer(gxsim.drain(cluster, "a", advise=False), with_fixes=False)
@@ -94,6 +96,7 @@ def test_only_an_outage_until_uncordon_fails_a_drain(pod_spec, is_severe):
     assert outcomes == [is_severe, is_severe, False, False, False, True]
 
 
+@pytest.mark.slow
 def test_harm_in_another_namespace_fails_the_drain_and_is_named():
     cluster = write_cluster(*build_web("pay/api", **PINNED), *build_web())
     plan = gxsim.drain(cluster, "a", advise=False, namespace="shop")
@@ -101,6 +104,7 @@ def test_harm_in_another_namespace_fails_the_drain_and_is_named():
     assert any("pay/api" in fact for fact in drain_answer(plan, with_fixes=False).foot.sentences)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("rule", "fails"), [("data-loss", False), ("drain", True)])
 def test_only_its_own_rule_accepts_lost_data(rule, fails):
     cluster, suite = write_cluster(*b.running(build_workload(), ["a"])), accept("shop/db", rule)
@@ -114,6 +118,7 @@ def test_an_invalid_choice_is_rejected(choices):
         gxsim.drain(write_cluster(), "a", advise=False).fails_on(choices)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("max_downtime", "fails"), [(None, True), ("2m", False), ("1s", True)])
 def test_an_outage_within_the_target_is_not_unsafe(max_downtime, fails):
     result = gxsim.whatif([write_cluster(b.node("c"), *build_web())], remove_node="a", max_downtime=max_downtime)
@@ -128,12 +133,14 @@ def test_removing_a_pvc_fails_if_its_pv_goes_with_it(policy, fails):
     assert gxsim.diff([cluster, old], [cluster, new]).fails == fails
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("node", "verdict"), [("b", Verdict.DATA_LOSS), ("a", Verdict.WARNING)])
 def test_an_unused_local_pv_is_lost_with_its_node(node, verdict):
     cluster = write_cluster(b.local_pv("disk", "b", bound_to="shop/files"), b.pvc("shop/files", bound_to="disk"))
     assert gxsim.whatif(cluster, remove_node=node).verdict is verdict
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("max_downtime", "fails"), [("20m", False), ("1s", True), (None, True)])
 def test_one_replica_is_not_unsafe_if_its_outage_is_within_the_target(max_downtime, fails):
     web = b.deployment("shop/web", 2, containers=[b.container(readinessProbe=PROBE)])

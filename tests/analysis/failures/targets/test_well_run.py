@@ -44,6 +44,7 @@ def names(result, status=Status.VIOLATED):
     return {application.name for application in result.assessment.applications_with(status)}
 
 
+@pytest.mark.slow
 def test_it_meets_two_minutes():
     result = survive(well_run())
     assert (result.verdict, result.is_safe, result.single_points()) == (Verdict.OK, True, [])

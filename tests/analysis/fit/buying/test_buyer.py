@@ -100,6 +100,7 @@ def test_an_enlarged_mix_gives_way_to_a_cheaper_shape_alone(write, monkeypatch):
     assert cost <= min(result.shape_plans.columns["cost_per_month"]) + 0.01
 
 
+@pytest.mark.slow
 def test_the_nodes_are_enough_even_if_they_join_after_the_manifests_are_applied(write):
     nodes = [b.node(f"n{number}", cpu=cpu) for number, cpu in enumerate("488")]
     workloads = [b.deployment(f"shop/w{number}", 2, cpu=cpu) for number, cpu in enumerate(["1500m", "3", "1500m"])]
@@ -107,12 +108,14 @@ def test_the_nodes_are_enough_even_if_they_join_after_the_manifests_are_applied(
     assert gxsim.size(write(*nodes, *workloads), "cpu=4,memory=8Gi", survive="node").addition.counts == (2,)
 
 
+@pytest.mark.slow
 def test_headroom_needs_a_node_for_a_pod_that_is_pending_today(write):
     full = [b.deployment("shop/web", 5, cpu="1"), b.deployment("shop/wide", 1, cpu="3500m")]
     result = gxsim.headroom(write(*NODES, b.node("c", zone="c"), *full))
     assert (result.has_waiting_pods, result.needs_nodes, result.verdict) == (True, True, Verdict.AT_RISK)
 
 
+@pytest.mark.slow
 def test_headroom_needs_a_second_node_in_the_zone_of_a_volume(write):
     needs = [gxsim.headroom(write(*NODES, *zonal_store(zone))).needs_nodes for zone in "ab"]
     assert needs == [False, True]
@@ -224,6 +227,7 @@ def test_only_an_exact_search_tries_a_zone_that_the_pod_cannot_use(is_exact, tri
     assert {market.offers[offer].zone: need.workload for offer, need in buyer.needs.items()} == {"a": "shop/db"}
 
 
+@pytest.mark.slow
 def test_an_inexact_search_skips_the_counts_that_the_pending_pods_rule_out(write):
     placed = gxsim.place(write(b.node("a"), b.deployment("shop/web", 44, cpu="1")))
     sizes = {}

@@ -19,6 +19,7 @@ def test_gpus_without_cpu_beside_them_are_stranded(tmp_path):
     assert gxsim.headroom(placed.case).tables["devices"].columns["stranded"][0] == 5
 
 
+@pytest.mark.slow
 def test_dra_devices_are_counted_by_driver(tmp_path):
     objects = [
         builders.node("a"),

@@ -131,6 +131,7 @@ def test_a_quota_takes_the_count_of_other_objects_from_its_status():
     assert read_rows(cluster.quotas, "resource", "used") == {"pods": (1,), "secrets": (4,)}
 
 
+@pytest.mark.slow
 def test_usage_is_summed_over_pods_and_stays_as_measured():
     samples = {("web", "web-5d9c-0"): [1, 2], ("web", "web-5d9c-1"): [3, 5], ("api", ""): [1, 2]}
     times = pandas.to_datetime(["2027-01-04T09:00Z", "2027-01-04T10:00Z"])

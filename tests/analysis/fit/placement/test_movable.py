@@ -35,6 +35,7 @@ def test_it_is_not_among_the_nodes_that_may_go(files):
     assert find_removable_nodes(placed.state, placed.case.model, ()).tolist() == [True, True, False]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("name", "bc")
 def test_whatif_names_the_users_of_a_node_that_goes(files, name):
     reasons = [gap.reason for gap in gxsim.whatif(files, remove_node=name).gaps]

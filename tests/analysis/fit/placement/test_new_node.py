@@ -190,6 +190,7 @@ def test_check_says_what_the_pools_do_about_pending_pods(write, objects, message
     assert finding.remediation.startswith(fix)
 
 
+@pytest.mark.slow
 def test_check_ignores_pools_without_autoscaling(write):
     finding = not_ready_finding(write([*NODES, OPEN_POOL, *APPS, *pending()]), autoscaling=False)
     assert (finding.severity, finding.fix.remedy) == ("error", Remedy.ADD_NODE)

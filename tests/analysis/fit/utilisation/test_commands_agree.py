@@ -106,6 +106,7 @@ def test_a_failure_hits_the_replicas_that_an_hpa_settles_at(description):
     assert not lose(case)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("description", ["cpuTime", "usage"])
 def test_size_raises_the_maximum_of_an_hpa_for_more_load(description):
     objects = cluster(*service(pod_spec={}), b.hpa("shop/web", 3, 3), describe(description, 1.2))
@@ -133,6 +134,7 @@ def test_headroom_starts_from_the_replicas_that_lose_does():
     assert unscaled.main_fits == scaled.main_fits
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     "ask",
     [

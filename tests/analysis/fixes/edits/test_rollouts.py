@@ -111,6 +111,7 @@ def test_new_pods_of_higher_priority_preempt_the_old_ones(file: Path, surge: int
         assert list(found.preempted.rows()) == [{"workload": "Deployment default/api", "pods": 3}]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("cpu", "can_return"), [("2", True), ("2500m", False)])
 def test_a_victim_returns_if_the_old_pod_stops_first_and_its_node_suits_the_preemptor(tmp_path, cpu, can_return):
     """The new pod of web preempts report while the old one terminates. Only the large node can hold report."""

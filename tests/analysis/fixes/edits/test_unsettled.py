@@ -43,6 +43,7 @@ def test_a_later_edit_releases_a_held_rollout(kind, hold, release):
     assert requests_milli(held.set(f"shop/web:{release}")) == [900] * 3
 
 
+@pytest.mark.slow
 def test_a_resumed_rollout_can_stall_again():
     objects = [*NODES[:2], quota("2"), b.deployment("shop/web", 3, cpu="400m")]
     result = gxsim.whatif(objects, set=[f"{CPU}=1100m", RAISE_QUOTA])

@@ -274,6 +274,7 @@ def test_a_remedy_for_pods_without_a_workload_is_printed_but_not_tried():
     assert (found.values, found.obstacle) == ({"spec.size": 2}, NO_WORKLOAD)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("sides", [["Ingress"], ["Ingress", "Egress"]])
 def test_the_members_of_a_migrated_store_may_reach_each_other(sides):
     spec = {"podSelector": {}, "policyTypes": sides}

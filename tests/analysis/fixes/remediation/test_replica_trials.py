@@ -165,6 +165,7 @@ def test_the_nodes_behind_a_taint_are_counted(cpu, nodes):
     assert (fix.taints, fix.new_nodes) == (("team",), nodes)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["Deployment", "StatefulSet"])
 def test_a_rollout_of_larger_pods_gets_nodes_for_all_of_them(kind):
     old, new = ([*NODES, k8s.workload(kind, "shop/web", 6, cpu=cpu)] for cpu in ("1", "3"))

@@ -197,6 +197,7 @@ def in_empty_folder(tmp_path, monkeypatch):
     monkeypatch.setenv("GXSIM_CHART_CACHE", str(tmp_path / "charts"))
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("guilt", "question"), PAIRS)
 def test_the_complete_input_gives_a_bad_verdict(guilt, question):
     write_input({"part.yaml": b.dump_yaml(GUILTY[guilt][0])})
@@ -234,6 +235,7 @@ def draw_sidecar_cells():
             yield pytest.param(hiding, question, cluster, marks=pytest.mark.slow if number else ())
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("hiding", "question", "cluster"), list(draw_sidecar_cells()))
 def test_hiding_requests_in_a_sidecar_never_gives_ok(hiding, question, cluster):
     annotations, others = SIDECAR_HIDINGS[hiding]
@@ -256,6 +258,7 @@ def test_clutter_is_no_doubt(question):
     assert result.verdict < Verdict.UNKNOWN
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("program", "replicas", "is_unknown"), [("{}", 1, False), ("{}", 3, True), ("{replicas: 9}", 1, True)]
 )
@@ -299,6 +302,7 @@ def test_a_skipped_file_that_is_also_named_is_no_gap():
     assert gxsim.place([*INPUT, "new/api.txt"]).verdict is Verdict.OK
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("hiding", "fails"), [("empty-file", False), ("opaque-operator", False), ("jsonnet", True)])
 def test_empty_files_and_kinds_without_signs_of_pods_leave_no_target_undecided(hiding, fails):
     write_input(HIDINGS[hiding]([]))

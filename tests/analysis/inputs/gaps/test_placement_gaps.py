@@ -37,11 +37,13 @@ def has_other_os_gap(cluster, workload):
     return "other-os" in gap_reasons(gxsim.whatif(snapshot(on=cluster), apply=[workload]))
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("system", "is_gap"), [("windows", True), ("linux", False)])
 def test_a_pod_that_declares_its_os_may_land_on_linux(system, is_gap):
     assert has_other_os_gap(nodes(labels={OS: "linux"}), deployment(pod_spec={"os": {"name": system}})) == is_gap
 
 
+@pytest.mark.slow
 def test_a_pod_that_selects_windows_nodes_is_built_for_them():
     assert not has_other_os_gap(with_windows_node(), deployment(pod_spec={"nodeSelector": {OS: "windows"}}))
 
@@ -52,6 +54,7 @@ def test_a_daemon_set_is_not_moved_to_another_os():
     assert [ref.name for gap in gaps for ref in gap.objects] == ["web"]
 
 
+@pytest.mark.slow
 def test_the_change_that_adds_the_selector_closes_the_gap():
     objects = snapshot(*application(), on=with_windows_node())
     assert gap_reasons(gxsim.whatif(objects, scale="shop/web=3")) == {"other-os"}
@@ -65,6 +68,7 @@ def test_a_node_without_free_addresses_still_gets_pods(cidr, gaps):
     assert gap_reasons(gxsim.lose(snapshot(*application(), on=cluster), "n1")) == gaps
 
 
+@pytest.mark.slow_variations
 def test_addresses_can_run_out_during_a_drain():
     cluster = [*nodes()[:2], b.node("n3", cpu="32", memory="64Gi", ready=True, podCIDR="10.0.0.0/29")]
     objects = snapshot(*application(on=(*["n1"] * 10, "n2")), on=cluster)
@@ -78,6 +82,7 @@ def test_a_disk_without_a_pvc_may_stay_attached(is_read_only, gaps):
     assert gap_reasons(gxsim.lose(objects, "n1")) == gaps
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("extender", "gaps"),
     [
@@ -105,6 +110,7 @@ def test_a_replacement_may_not_pull_what_a_sibling_cannot():
     assert (result.verdict, gap_reasons(result)) == ("unknown", {"failed-pull"})
 
 
+@pytest.mark.slow
 def test_a_failed_pull_concerns_only_that_image():
     assert not gxsim.whatif(with_failed_pull(), scale="kube-system/add-on=3").gaps
     assert not gxsim.whatif(with_failed_pull(), apply=[deployment(replicas=3, container=server(image="a:2"))]).gaps
@@ -120,12 +126,14 @@ def test_the_only_replica_of_a_volume_may_be_on_any_node(replicas, gaps):
     assert gap_reasons(gxsim.lose(objects, "n2")) == gaps
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("cpu", "gaps"), [("2", {"overcommitted-node"}), ("3500m", set())])
 def test_a_node_that_shrinks_below_its_pods_rejects_some(cpu, gaps):
     objects = snapshot(*application(container=server(cpu="3")))
     assert gap_reasons(gxsim.whatif(objects, apply=[b.node("n1", cpu=cpu)])) == gaps
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("limit", "gaps"), [("64Mi", {"unmeasured-limit"}), ("128Mi", set())])
 def test_only_usage_shows_that_pods_fit_below_their_old_request(limit, gaps):
     smaller = deployment(container=server(resources={"requests": {"memory": "64Mi"}, "limits": {"memory": limit}}))
@@ -156,6 +164,7 @@ def test_a_volume_of_which_nothing_is_known_may_be_local(mode, classes, verdict)
     assert ("Data loss is unknown" in screen(result)) == (verdict == "unknown")
 
 
+@pytest.mark.slow
 def test_a_drain_needs_to_know_which_pods_are_on_the_node():
     objects = snapshot(*application())
     without_pods = [obj for obj in objects if obj["kind"] not in ("Pod", "ReplicaSet")]
@@ -172,6 +181,7 @@ def test_a_moved_caller_needs_an_endpoint_on_its_node(policy, gaps):
     assert gap_reasons(gxsim.drain(objects, ["n2"])) == gaps
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("priority", "gaps"), [(5, {"unread-input"}), (0, set())])
 def test_an_explicit_priority_needs_a_class_with_that_value(priority, gaps):
     added = deployment("shop/new", pod_spec={"priority": priority})

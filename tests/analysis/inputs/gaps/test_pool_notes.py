@@ -102,6 +102,7 @@ def has_launch_gap(objects, replicas):
     return "uncertain-launch" in gap_reasons(gxsim.whatif(b.snapshot(*objects), scale=f"shop/web={replicas}"))
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("selector", "cpu", "is_gap"),
     [({pools.TYPE: "m5.xlarge"}, "3", True), ({}, "3", False), ({pools.TYPE: "m5.xlarge"}, "1", False)],
@@ -112,6 +113,7 @@ def test_min_values_is_a_gap_if_a_new_node_is_needed_and_pods_select_that_label(
     assert has_launch_gap([pools.karpenter_node("a"), pools.node_pool("general", types, types=()), *web], 2) == is_gap
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("flags", "gpus", "is_gap"), [(["--gpu-total=t4:0:1"], 1, True), (["--gpu-total=t4:0:1"], 0, False), ([], 1, False)]
 )

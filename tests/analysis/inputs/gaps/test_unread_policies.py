@@ -49,6 +49,7 @@ def test_an_unread_file_may_hold_policies_for_any_namespace(tmp_path):
     assert [policy.has_unread_siblings for policy in gxsim.load(tmp_path).cluster.network_policies] == [True]
 
 
+@pytest.mark.slow
 def test_an_unrendered_release_beside_idle_workloads_is_a_gap(tmp_path):
     path = b.write_yaml(tmp_path / "apps.yaml", [b.deployment("library/importer", 0), remote_chart("shop")])
     result = gxsim.survive(path, advise=False, score=False)

@@ -29,12 +29,14 @@ def test_a_webhook_whose_software_is_gone_rejects_replacements(left_over, error)
     assert error in str([*result.not_restartable.rows()])
 
 
+@pytest.mark.slow
 def test_a_webhook_whose_software_is_gone_fails_check_and_whatif():
     objects = snapshot(*application(), webhook("shop/gate"))
     assert gxsim.check(objects).verdict == "at-risk"
     assert gxsim.whatif(objects, scale="shop/web=3").fails_on()
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("policy", "is_rejected"), [("Fail", True), ("Ignore", False)])
 def test_capacity_is_of_no_use_to_pods_that_an_orphaned_webhook_rejects(policy, is_rejected):
     objects = snapshot(*application(), webhook("shop/gate", failurePolicy=policy))
@@ -43,6 +45,7 @@ def test_capacity_is_of_no_use_to_pods_that_an_orphaned_webhook_rejects(policy, 
     assert (sizing.verdict, "shop/web" in sizing.not_replaced) == ("warning" if is_rejected else "ok", is_rejected)
 
 
+@pytest.mark.slow
 def test_the_fix_for_an_orphaned_webhook_names_its_configuration():
     objects = snapshot(*application(), webhook("shop/gate"))
     for result in (gxsim.check(objects), gxsim.lose(objects, "n1"), gxsim.drain(objects, "n1")):
@@ -82,6 +85,7 @@ def test_the_service_of_a_webhook_in_manifests_may_be_elsewhere():
     assert any("shop/gate is not in the input" in note.reason for note in result.notes)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("on", "gaps"), [((), {"webhook-down"}), (("n1", "n2"), set())])
 def test_an_edit_needs_the_webhook_for_its_kind(on, gaps):
     gate = [*application("shop/gate", on), webhook("shop/gate", "deployments", "UPDATE", "apps")]

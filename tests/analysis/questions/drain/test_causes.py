@@ -1,5 +1,7 @@
 """The causes that a drain records for its outages."""
 
+import pytest
+
 import gxsim
 from gxsim.simulation.reasons import ReasonCode, list_reasons
 from tests.support import builders
@@ -26,6 +28,7 @@ def test_a_local_volume_keeps_its_pod_waiting(tmp_path):
     assert recorded_codes(plan, "db") == [ReasonCode.POD_STAYS_WITH_VOLUME]
 
 
+@pytest.mark.slow
 def test_replicas_that_find_no_node_record_the_scheduler_s_reason(tmp_path):
     path = written(tmp_path, *workers(2), builders.node("full", pods="0"), *workload("web", 2))
     plan = gxsim.drain(path, ["n1", "n2"], advise=False, timeout_s="2m")

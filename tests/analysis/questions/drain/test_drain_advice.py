@@ -31,6 +31,7 @@ def test_a_workload_without_a_service_gets_no_advice_if_it_recovers(tmp_path, si
     assert simulate(write_cluster(tmp_path)).advice["advice"].columns["object"] == ["shop/web"]
 
 
+@pytest.mark.slow
 def test_a_workload_without_a_service_gets_advice_if_it_stays_down(tmp_path):
     plan = drain(write_cluster(tmp_path, nodeSelector={"kubernetes.io/hostname": "a"}), "a", advise=True)
     assert set(plan.advice["advice"].columns["object"]) == {"shop/web", "shop/controller"}
@@ -68,6 +69,7 @@ def test_a_pinned_workload_gets_no_replica_that_would_stay_pending_too(tmp_path)
     assert ("replicas" in fix_of(pinned), "replicas" in fix_of(web)) == (False, True)
 
 
+@pytest.mark.slow
 def test_a_pod_that_only_the_run_leaves_pending_gets_its_cause_and_a_node(tmp_path, monkeypatch):
     monkeypatch.setattr(sys.modules[drain.__module__], "predict_obstacles", lambda *_: [])
     nodes = [node("a", ready=True, cpu="4"), node("b", ready=True, cpu="3")]
@@ -92,6 +94,7 @@ def test_an_outage_for_lack_of_capacity_needs_a_node_even_without_a_trial(tmp_pa
     assert options_of(risk) == ["node=a"]
 
 
+@pytest.mark.slow
 def test_outages_for_lack_of_capacity_share_the_nodes_for_all_pending_pods(tmp_path):
     nodes = [node("a", ready=True, cpu="8"), node("b", ready=True, cpu="1")]
     objects = snapshot(*nodes)

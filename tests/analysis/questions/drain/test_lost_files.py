@@ -26,6 +26,7 @@ def find_losses(plan):
     return LOSSES & {impact.effect for impact in plan.impacts}
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("command", [partial(gxsim.drain, nodes="a"), gxsim.upgrade], ids=["drain", "upgrade"])
 @pytest.mark.parametrize(("volume", "losses"), [(EMPTY_DIR, {Effect.STARTS_EMPTY}), (HOST_PATH, set())])
 def test_a_pod_that_returns_to_its_node_keeps_only_its_host_path(tmp_path, command, volume, losses):
@@ -39,6 +40,7 @@ def test_a_pod_that_gets_a_new_node_keeps_nothing(tmp_path, volume, loss):
     assert find_losses(gxsim.drain(path, "a", advise=False)) == {loss}
 
 
+@pytest.mark.slow
 def test_an_upgrade_that_erases_a_database_misses_any_downtime_target(tmp_path):
     path = write_database(tmp_path, EMPTY_DIR, node("a"), node("small", cpu="500m"))
     assert gxsim.upgrade(path, max_downtime="1h", advise=False).verdict is Verdict.DATA_LOSS

@@ -65,6 +65,7 @@ def test_all_blocked_nodes_are_named_and_no_time_depends_on_the_time_out(tmp_pat
     assert short.nodes.columns["ends_s"] == pytest.approx(long.nodes.columns["ends_s"], abs=10)
 
 
+@pytest.mark.slow
 def test_a_blocked_upgrade_simulates_no_more_steps_for_a_longer_wait(tmp_path: Path, monkeypatch) -> None:
     steps, settle = [], Simulation.settle
     monkeypatch.setattr(Simulation, "settle", lambda run, **options: steps.append(1) or settle(run, **options))
@@ -104,6 +105,7 @@ def test_the_root_causes_of_an_upgrade_omit_the_waits_for_blocked_drains(tmp_pat
     assert max(filter(None, downtimes_s)) == pytest.approx(300, abs=60)
 
 
+@pytest.mark.slow
 def test_a_surge_gives_the_room_that_a_budget_waits_for(tmp_path: Path) -> None:
     path = written(tmp_path, *workers(4), *workload("web", 4), pdb("web", maxUnavailable=1))
     plan = upgrade(path, surge=2)
@@ -173,6 +175,7 @@ def test_an_outage_until_uncordon_has_no_duration(tmp_path: Path) -> None:
     )
 
 
+@pytest.mark.slow
 def test_a_pod_that_fits_nowhere_else_is_named_with_each_node(tmp_path: Path) -> None:
     plan = upgrade(written(tmp_path, *workers(2), *workload("web", 2), pdb("web", maxUnavailable=1)))
     assert [(row["node"], row["cause"]) for row in plan.obstacles.rows()] == [
@@ -190,6 +193,7 @@ def test_a_network_volume_is_detached_before_its_node_is_deleted(tmp_path: Path)
     assert 0 < plan.services.columns["away_s"][0] < 120
 
 
+@pytest.mark.slow
 def test_a_stated_range_is_named_as_one_draw(tmp_path: Path) -> None:
     plan = upgrade(written(tmp_path, *workers(2), *workload("web", 1), timings(stop=["5s", "9s"])))
     assert (plan.assumed, plan.is_drawn) == ("", True)

@@ -28,6 +28,7 @@ def cluster(entries=("n2", "n3"), proxies=("n1", "n2", "n3"), apps=WEB, **model)
     return gxsim.load([*workers(3), *apps, document])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("options", "limit", "verdict"),
     [
@@ -46,12 +47,14 @@ def test_the_reboot_of_an_entry_node_has_the_verdict_of_its_failure(options, lim
     assert gxsim.lose(case, "n2", duration_s="5m", max_downtime=limit, advise=False).verdict is verdict
 
 
+@pytest.mark.slow
 def test_the_answer_leads_with_the_users_and_their_fix():
     answer = render(gxsim.upgrade(cluster()))
     assert "locks out users in east and west for ~5m" in answer.headline
     assert "health checks" in fix_of(answer.risks[0])
 
 
+@pytest.mark.slow
 def test_health_checks_are_no_fix_if_a_surge_deletes_the_entry_nodes():
     plan = gxsim.upgrade(cluster(), surge=1)
     risk = render(plan).risks[0]
@@ -59,6 +62,7 @@ def test_health_checks_are_no_fix_if_a_surge_deletes_the_entry_nodes():
     assert "--surge" in fix_of(risk)
 
 
+@pytest.mark.slow
 def test_a_path_is_down_as_long_as_its_service_although_a_drain_is_blocked():
     apps = [*workload("web", 1, local=True), *workload("stuck", 3), pdb("stuck", minAvailable=3)]
     plan = gxsim.upgrade(cluster(entries=("", ""), apps=apps), advise=False)

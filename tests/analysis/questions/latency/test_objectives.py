@@ -63,6 +63,7 @@ def test_the_load_is_that_of_the_daily_peak():
     assert result.estimate.value == pytest.approx(p99_s(10), rel=0.1)
 
 
+@pytest.mark.slow
 def test_a_bound_within_sampling_error_decides_nothing():
     result = judge(shop(), f"p99(all) < {1000 * p99_s(10):.0f}ms")
     assert result.is_close_call
@@ -108,6 +109,7 @@ def fast_and_slow_steps():
     return [*cluster, model]
 
 
+@pytest.mark.slow
 def test_every_class_of_node_is_simulated_whichever_step_is_busiest():
     result = judge(fast_and_slow_steps(), "p99(all, node) < 500ms")
     assert (result.status, len(result.simulated_nodes)) == (Status.VIOLATED, 3)
@@ -159,6 +161,7 @@ def test_a_bare_one_may_be_a_ratio(bound, is_ambiguous):
     assert read_expectation(f"answered(all) >= {bound}").may_be_ratio == is_ambiguous
 
 
+@pytest.mark.slow
 def test_a_ratio_passes_neither_in_a_scenario_nor_as_a_score():
     scenario = builders.document("Scenario", horizon="10s", dataPlane=["traffic"], expect=["answered(all) >= 0.999"])
     (expected,) = gxsim.run([*shop(), scenario], advise=False).verdicts
@@ -167,6 +170,7 @@ def test_a_ratio_passes_neither_in_a_scenario_nor_as_a_score():
     assert ["90% or 0.9%" in finding.message for finding in findings if finding.rule == "expectation"] == [True]
 
 
+@pytest.mark.slow
 def test_the_worst_node_for_answered_is_that_with_the_fewest_successes():
     *cluster, model = shop(web("often", 1, "a"), web("rarely", 1, "b"), web(replicas=2, node="c"), rate=10)
     model["spec"]["paths"] = [
@@ -179,6 +183,7 @@ def test_the_worst_node_for_answered_is_that_with_the_fewest_successes():
     assert result.estimate.value == pytest.approx(40, abs=3)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("text", ["p99(all, node) < 10s", "answered(all, node) >= 99%"])
 def test_a_node_that_stops_the_path_violates_it_unless_the_outage_is_accepted(text):
     objects = shop(web(replicas=3), web("db", 1, "b"), rate=5, steps=("shop/web", "shop/db"))
@@ -189,6 +194,7 @@ def test_a_node_that_stops_the_path_violates_it_unless_the_outage_is_accepted(te
     assert result.failed_node in ("a", "c")
 
 
+@pytest.mark.slow_variations
 def test_an_exception_accepts_an_objective_only_in_its_failure():
     for_node = exception("path/all", "expectation", failure="node")
     assert judge(shop(rate=10), "p99(all, node) < 100ms", for_node).status is Status.ACCEPTED

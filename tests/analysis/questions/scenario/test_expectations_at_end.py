@@ -70,6 +70,7 @@ def test_targets_that_are_down_are_counted_with_their_reason(
     assert [why in target["why"] for target in targets] == [True] * down
 
 
+@pytest.mark.slow
 def test_a_target_that_is_back_is_not_down(tmp_path: Path) -> None:
     assert observed(shop(tmp_path, more=prometheus()), "targets_down(*)", faults=(stop("a"),)) == [0]
 

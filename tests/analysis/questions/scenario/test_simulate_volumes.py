@@ -32,6 +32,7 @@ def test_volumes_of_a_lost_disk_are_lost_and_no_others(result: Result) -> None:
         assert row["lost"] == (row["node"] == "srv1089618"), row["claim"]
 
 
+@pytest.mark.slow
 def test_a_database_whose_dumps_lie_beside_it_loses_everything_with_the_disk(result: Result) -> None:
     row = volumes(result)["backend-mainnet/postgres-data-postgres-0"]
     assert (row["backup"], row["replicated"]) == ("pg_dump", False)
@@ -40,12 +41,14 @@ def test_a_database_whose_dumps_lie_beside_it_loses_everything_with_the_disk(res
     assert row["backup_age_s"] == 6 * HOUR_S + 35 * 60  # the interval and the longest dump
 
 
+@pytest.mark.slow
 def test_a_cache_that_only_takes_snapshots_loses_up_to_an_interval_with_its_node(result: Result) -> None:
     row = volumes(result)["backend-mainnet/redis-data-redis-0"]
     assert row["node_loss_s"] == 6 * HOUR_S + 30.0
     assert row["disk_loss_s"] == math.inf
 
 
+@pytest.mark.slow
 def test_members_of_a_group_lose_nothing_while_others_are_there(result: Result) -> None:
     row = volumes(result)["fabric/orderer-data-orderer0-0"]
     assert row["replicated"]
@@ -53,6 +56,7 @@ def test_members_of_a_group_lose_nothing_while_others_are_there(result: Result) 
     assert row["exposed_s"] >= 8 * HOUR_S
 
 
+@pytest.mark.slow
 def test_a_copy_off_the_node_bounds_the_loss_of_what_nobody_else_holds(result: Result) -> None:
     row = volumes(result)["fabric/ca-data-ca-root-0"]
     assert not row["replicated"]

@@ -102,6 +102,7 @@ def test_an_order_names_the_zone_in_which_it_was_tried(tmp_path):
     assert (result.plan.actions[0].zones, "in zone b" in fix.text) == (("b",), True)
 
 
+@pytest.mark.slow
 def test_an_order_groups_zones_that_get_equally_many_nodes():
     nodes = [b.node("a1", zone="a"), b.node("b1", zone="b")]
     result = gxsim.forecast([*nodes, *zonal_store("ab")], growth="1%/month", horizon_days="1mo")
@@ -129,6 +130,7 @@ def test_a_measured_volume_is_resized_where_its_size_is_set(tmp_path, labels, na
     assert (fix.label, "spec.storage.size" in fix.text) == (Label.TO_DO, names_field)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("namespaces", "last_cpu", "blocks"),
     [("abcde", "1", 1), ("abcde", "1020m", 2), (["a", "b", "c", "d", "staging"], "1", 2)],

@@ -74,12 +74,14 @@ def test_a_single_node_has_no_n_minus_1_month(tmp_path: Path) -> None:
     assert answer.tables["months"].columns["situation"] == ["now"]
 
 
+@pytest.mark.slow
 def test_an_autoscaler_caps_growth_in_the_first_month_that_asks_for_more(tmp_path: Path) -> None:
     answer = forecast(written(tmp_path, AUTOSCALER), growth="web=10%/month")
     caps = [row for row in answer.tables["plan_steps"].rows() if row["kind"] == "max-replicas"]
     assert (caps[0]["subject"], caps[0]["month"], answer.capacity.first_month) == ("default/web", 5, 5)
 
 
+@pytest.mark.slow
 def test_pods_that_wait_today_are_not_counted(tmp_path: Path) -> None:
     spec = "{nodeSelector: {a: b}, containers: [{name: x, image: x}]}"
     pod = f"{{apiVersion: v1, kind: Pod, metadata: {{name: x}}, spec: {spec}}}"
@@ -124,6 +126,7 @@ def test_what_is_no_growth_is_refused(text: str) -> None:
         parse_rate_range(text)
 
 
+@pytest.mark.slow
 def test_room_has_run_out_where_growing_pods_lack_it_today(tmp_path: Path) -> None:
     (now, *_) = forecast(written(tmp_path, replicas=14), growth="3%/month").tables["months"].rows()
     assert (now["month"], now["pods"]) == (0, 2)

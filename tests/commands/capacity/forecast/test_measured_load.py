@@ -77,6 +77,7 @@ def test_the_rate_of_one_namespace_does_not_cover_another(tmp_path):
     assert [(growth.measured.name, growth.planned_percent) for growth in result.trends.unplanned] == [("blog/front", 0)]
 
 
+@pytest.mark.slow
 def test_a_high_rate_for_a_small_namespace_does_not_cover_the_total(tmp_path):
     objects = [*web(None, on=["a1"]), *web(None, on=["b1"], key="blog/front")]
     usage = usage_csv(28, 4 * 3600, web_0=traffic(5), front_0=traffic(5, 50)).replace("shop/front", "blog/front")

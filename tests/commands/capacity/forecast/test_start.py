@@ -62,6 +62,7 @@ def test_manifests_and_times_near_1970_have_no_date(tmp_path):
     assert result.origin == date(2027, 1, 1)
 
 
+@pytest.mark.slow
 def test_a_later_start_reports_the_end_of_the_same_plan(dated):
     """At 10% a month, 6 CPUs pass 8 in May and 12 in September."""
     options = {"growth": "10%/month", "horizon_days": "2026-10", "purchase_price": "100"}
@@ -79,6 +80,7 @@ def test_a_later_start_reports_the_end_of_the_same_plan(dated):
     assert sum("2026-01-05" in sentence for sentence in answer.foot.assumed) == 1
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("lead_time", "is_late"), [("12w", False), ("20w", True)])
 def test_an_order_is_late_only_before_the_date_of_the_input(dated, lead_time, is_late):
     result = gxsim.forecast(dated, growth="10%/month", start="2026-06", horizon_days="1mo", lead_time=lead_time)
@@ -148,6 +150,7 @@ def test_a_disk_is_full_on_the_same_day_whatever_the_start(tmp_path):
     assert early.startswith("2026-0")
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("months", "is_marked", "has_margin"), [(3, False, False), (4, True, True), (5, True, False)])
 def test_the_chart_marks_purchases_and_shows_one_at_the_horizon(dated, months, is_marked, has_margin):
     plan = gxsim.forecast(dated, growth="10%/month", start="2026-01", horizon_days=f"{months}mo").plan

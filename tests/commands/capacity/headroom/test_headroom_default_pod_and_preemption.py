@@ -37,6 +37,7 @@ def test_placeholders_can_be_preempted(tmp_path, workload, situation, expected):
     assert (fits["requests"], fits["preemption"]) == expected
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("replicas", [8, 9])
 def test_the_simulation_runs_as_many_replicas(tmp_path, replicas):
     path = builders.write_list(tmp_path / "cluster.json", [*NODES, *PLACEHOLDERS, WEB])

@@ -48,6 +48,7 @@ def by_requests(path: Path, situation: str) -> Object:
     return next(row for row in rows if (row["counting"], row["situation"]) == ("requests", situation))
 
 
+@pytest.mark.slow_variations
 def test_a_run_without_usage_has_none_in_its_table(tmp_path: Path) -> None:
     nodes = gxsim.run(scenario(tmp_path)).tables["nodes"].columns
     assert {*nodes["usage_cpu_milli"], *nodes["usage_memory_bytes"]} == {None}

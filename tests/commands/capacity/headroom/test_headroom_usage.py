@@ -24,6 +24,7 @@ def test_without_measurements_of_nodes_their_pods_add_up(tmp_path: Path) -> None
     assert free(written(tmp_path, [*cluster(), *METRICS[:2]])) == [(3800, 3), (3900, 5)]
 
 
+@pytest.mark.slow_variations
 def test_a_pod_that_was_not_measured_is_part_of_what_its_node_uses(tmp_path: Path) -> None:
     assert free(written(tmp_path, [*cluster("7Gi"), *METRICS[2:]])) == [(3300, 2), (3700, 3)]
 

@@ -69,6 +69,7 @@ def test_rejected_pods_of_a_rollout_are_named_by_their_deployment(tmp_path):
     assert [next(iter(row.values())) for row in grid_rows(render(placed).table)] == ["api", "api", "web"]
 
 
+@pytest.mark.slow
 def test_whatif_adds_the_surge_to_the_quota_that_place_asks_for(tmp_path):
     result = gxsim.whatif(cluster(tmp_path, 2, QUOTA), scale="web=7")
     changed, placed = render(result), render(result.after)
@@ -94,6 +95,7 @@ def follow_quota_fix(answer):
     ]
 
 
+@pytest.mark.slow
 def test_following_the_quota_fix_admits_all_pods(tmp_path):
     case = cluster(tmp_path, 2, quota("q", {"pods": "3", "requests.cpu": "5", "cpu": "8"}), quota("r", {"pods": "7"}))
     new = builders.write_yaml(tmp_path / "new.yaml", [constrained_deployment(name, 3, 1) for name in ("api", "cart")])
@@ -112,6 +114,7 @@ def test_following_the_quota_fix_admits_all_pods(tmp_path):
     assert follow_quota_fix(render(partly)) == edits[2:]
 
 
+@pytest.mark.slow
 def test_the_quota_fix_lets_a_rollout_of_larger_pods_finish(tmp_path):
     case = cluster(tmp_path, 3, quota("q", {"requests.cpu": "4"}))
     new = builders.write_yaml(tmp_path / "new.yaml", [constrained_deployment("web", 3, 2)])

@@ -128,6 +128,7 @@ def test_a_replacement_without_spare_capacity_leads_to_one_with_it(write, option
     assert " ".join(options) in command
 
 
+@pytest.mark.slow
 def test_a_shape_without_a_price_has_no_comparison(two_pools):
     foot = size_answer(gxsim.size(two_pools, "cpu=8,memory=32Gi", replace_pool="db")).foot
     assert any(sentence.startswith("The new nodes have no price") for sentence in foot.not_checked)
@@ -148,6 +149,7 @@ def test_a_workload_that_needs_the_gpus_of_another_pool_is_not_sized(write):
     assert find_unsized() == set()  # the new shape may have GPUs
 
 
+@pytest.mark.slow
 def test_a_replacement_with_spare_capacity_leads_to_the_drain_of_the_old_nodes(two_pools):
     result = gxsim.size(two_pools, SHAPE, replace_pool="db", survive="node")
     assert next_words(result) == ["drain", "pool/db", "--all"]

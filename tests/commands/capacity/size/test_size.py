@@ -608,6 +608,7 @@ def test_disks_that_the_start_makes_keep_their_zones_in_the_best_packing(tmp_pat
     assert (answer.is_enough, len(answer.mixes), answer.is_proven) == (True, 0, True)
 
 
+@pytest.mark.slow_variations
 def test_disks_that_the_start_makes_keep_their_zones_on_new_nodes(tmp_path):
     answer = gxsim.size(write_apps(tmp_path, with_disks("db", 3)), FOUR, node_shapes=TWO_IN_EACH_ZONE, new_nodes=True)
     assert added(answer) == {("cpu=4", zone): 2 for zone in "abc"}  # Each disk has a spare node in its zone today.

@@ -36,6 +36,7 @@ def test_an_outage_within_its_target_needs_no_fix():
     assert (result.settled, len(result.gains), render(result).verdict) == ({"default/web"}, 0, Verdict.WARNING)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("price", "is_rejected"), [("9", True), ("0.1", False)])
 def test_the_screen_says_what_became_of_the_shape(price, is_rejected):
     shape = f"cpu=2,memory=4Gi,price={price}"

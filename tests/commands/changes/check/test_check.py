@@ -340,6 +340,7 @@ def test_the_list_goes_by_severity_then_by_what_is_at_stake(tmp_path):
     ]
 
 
+@pytest.mark.slow
 def test_the_files_for_code_hosts_point_at_the_field(tmp_path):
     files = {name: tmp_path / "out" / name for name in ("sarif", "junit", "code-quality")}
     options = [f"--{name}={file}" for name, file in files.items()]
@@ -429,6 +430,7 @@ def test_the_file_of_a_static_pod_of_the_control_plane_is_shipped(tmp_path, labe
     assert [*findings(gxsim.check(path), "pod-security")] == found
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("workloads", "allowed", "is_reported"), [(0, False, True), (0, True, False), (1, False, False)]
 )

@@ -22,6 +22,7 @@ ALONE = [b.deployment("shop/web", 1), b.service("shop/web")]
 GUARDED = [b.deployment("shop/web", 2), b.pdb("shop/web", minAvailable=2)]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("max_pods", [0, 60], ids=["large", "small"])
 @pytest.mark.parametrize(("objects", "measure"), [(ALONE, "root_causes.downtime_s"), (GUARDED, "findings")])
 def test_a_fix_gains_what_it_says(objects, measure, max_pods, monkeypatch):
@@ -36,6 +37,7 @@ def test_a_fix_gains_what_it_says(objects, measure, max_pods, monkeypatch):
     assert set(checked.findings.columns["fix"]) == {fix.text.removesuffix(".")}
 
 
+@pytest.mark.slow
 def test_workloads_that_are_pinned_to_different_nodes_share_a_block():
     def pin(name, node, **spec):
         return b.deployment(f"shop/{name}", 1, pod_spec={"nodeSelector": {b.HOSTNAME: node}, **spec})
@@ -99,6 +101,7 @@ def list_error_fixes(*objects):
     return [fix for fix in list_fixes(checked.fixes) if any(key.startswith("not-ready") for key in fix.subjects)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("replicas", "is_surge"), [(3, True), (4, False)])
 def test_a_pending_surge_pod_gets_a_strategy_and_a_missing_replica_a_node(replicas, is_surge):
     strategy = {"rollingUpdate": {"maxSurge": 1, "maxUnavailable": 0}}
@@ -136,6 +139,7 @@ def test_a_missing_storage_class_is_reported_once_and_names_those_that_exist():
     assert "storageClassName block" in fix.text
 
 
+@pytest.mark.slow
 def test_a_rollout_that_can_stall_on_its_volume_gets_the_strategy_recreate():
     volumes = [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]
     storage = [b.storage_class("block", "ebs.csi.aws.com"), b.pvc("shop/data", storageClassName="block")]

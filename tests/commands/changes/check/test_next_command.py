@@ -9,6 +9,7 @@ from tests.support import builders as b
 PENDING = b.deployment("shop/cart", 1, pod_spec={"nodeSelector": {"disk": "nvme"}})
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("others", "first", "expected"),
     [([], "shop/web", ["lose", "a"]), ([PENDING, b.service("shop/cart")], "shop/cart", ["explain", "shop/cart"])],

@@ -43,6 +43,7 @@ def test_an_input_without_workloads_can_be_ok(check):
     assert screen(check(settings)).startswith("OK")
 
 
+@pytest.mark.slow
 def test_findings(check, request):
     web = running(deployment("shop/web"), "aa")
     checked = check(*snapshot(*NODES, *ADD_ON, *web, service("shop/web"), pdb("shop/web", minAvailable=2)))
@@ -50,6 +51,7 @@ def test_findings(check, request):
     assert_transcript(request, "check_findings_verbose", screen(checked, verbose=True))
 
 
+@pytest.mark.slow
 def test_a_finding_holds_although_other_pods_were_not_exported(check):
     answer = render(check(*snapshot(*NODES, *running(deployment("shop/web"), "aa"), service("shop/web"))))
     assert answer.verdict_line.startswith("UNKNOWN  Losing a ")
@@ -107,6 +109,7 @@ def test_a_node_failure_is_named_beside_a_latent_error(check):
     assert [risk.subjects for risk in answer.risks] == [["shop/a", "shop/b", "shop/c"], ["shop/web"]]
 
 
+@pytest.mark.slow
 def test_the_lines_of_a_snapshot_are_no_place_for_a_fix(check):
     checked = check(*snapshot(*NODES, *ADD_ON, *running(deployment("shop/web"), "ab"), pdb("shop/web", minAvailable=2)))
     assert [(risk.name, risk.place) for risk in risks(checked)] == [("shop/web", "")]
@@ -123,6 +126,7 @@ def test_a_fix_for_a_node_failure_is_not_repeated_for_a_pod_failure():
     assert [risk.name for risk in risks(checked)] == ["shop/cart"]
 
 
+@pytest.mark.slow
 def test_a_crash_loop_in_a_tool_precedes_an_outage_and_names_its_pod(check):
     crashing = running(deployment("monitoring/prometheus"), "b")
     pod = crashing[-1]
@@ -136,6 +140,7 @@ def test_a_crash_loop_in_a_tool_precedes_an_outage_and_names_its_pod(check):
     assert f"kubectl logs --previous {pod['metadata']['name']} -c main" in first.fixes[0].text
 
 
+@pytest.mark.slow
 def test_an_outage_of_a_small_cluster_has_its_duration(check):
     objects = snapshot(*NODES, *ADD_ON, *running(deployment("shop/web", 1), "a"), service("shop/web"))
     [risk] = risks(render(check(*objects)))
@@ -144,6 +149,7 @@ def test_an_outage_of_a_small_cluster_has_its_duration(check):
     assert risk.downtimes_s
 
 
+@pytest.mark.slow
 def test_a_certain_outage_leads_although_an_operator_is_not_simulated(check):
     owner = builders.owner_reference("Domain", "main") | {"apiVersion": "example.com/v1"}
     operated = builders.with_metadata(builders.pod("shop/main-1", "b"), ownerReferences=[owner])

@@ -30,6 +30,7 @@ def rules(result):
     return {row["rule"] for row in result.findings.rows() if row["severity"] == "error"}
 
 
+@pytest.mark.slow
 def test_scale_corrects_the_new_side_before_it_rolls_out(diff):
     old, new = [*NODES, *shop(3)], [*NODES, *shop(0)]
     assert diff(old, new).fails
@@ -38,6 +39,7 @@ def test_scale_corrects_the_new_side_before_it_rolls_out(diff):
     assert [change.flag for change in corrected.beginning.changes] == ["--scale"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("nodes_in", ["both", "old", "shapes"])
 def test_an_added_node_takes_the_pods_that_would_be_pending(diff, nodes_in):
     old = [*shop(2), *([] if nodes_in == "shapes" else NODES)]
@@ -47,6 +49,7 @@ def test_an_added_node_takes_the_pods_that_would_be_pending(diff, nodes_in):
     assert diff(old, new, add_node="cpu=8,memory=8Gi", **options).newly_pending == 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "change", [{"remove_node": "large"}, {"scale": "shop/web=9"}, {"changes": "spread=shop/web"}, {"grow": "200%"}]
 )
@@ -57,6 +60,7 @@ def test_equal_sides_agree_with_whatif(diff, tmp_path, change):
     assert reviewed.newly_pending == tried.difference.newly_pending
 
 
+@pytest.mark.slow
 def test_a_repository_without_nodes_takes_changes(diff):
     assert not diff(shop(3), shop(3), changes="spread=shop/web").fails
     assert "replicas" in rules(diff(shop(3), shop(3), scale="shop/web=1"))
@@ -69,6 +73,7 @@ def test_more_load_is_unknown_without_usage(diff, change, is_unknown):
     assert (result.verdict is Verdict.UNKNOWN, result.has_effect) == (is_unknown, is_unknown)
 
 
+@pytest.mark.slow
 def test_what_an_option_changes_is_located_at_its_object_or_nowhere(diff):
     objects = [*NODES, *shop(3)]
     changes = {"changes": ["spread=shop/web", "budget=shop/web"], "add_node": ["like=large", "cpu=8,memory=8Gi"]}
@@ -77,6 +82,7 @@ def test_what_an_option_changes_is_located_at_its_object_or_nowhere(diff):
     assert files == {("Deployment", "new.yaml"), ("PodDisruptionBudget", ""), ("Node", "")}
 
 
+@pytest.mark.slow
 def test_a_new_side_without_nodes_borrows_only_the_nodes(diff):
     old = [*NODES, *shop(2), b.deployment("shop/cart", 1)]
     result = diff(old, shop(2), scale="shop/web=3")

@@ -22,6 +22,7 @@ def list_errors(review):
     return sorted(finding.rule for finding in review.all_findings if finding.severity == "error")
 
 
+@pytest.mark.slow
 def test_a_replica_cut_has_one_fix_for_all_that_it_causes():
     old, new = web(2), [*web(1), b.pdb("shop/web", minAvailable=1)]
     review = gxsim.diff(old, new)
@@ -32,6 +33,7 @@ def test_a_replica_cut_has_one_fix_for_all_that_it_causes():
     assert list_errors(gxsim.diff(old, new, scale=fix.changes[0].value)) == []
 
 
+@pytest.mark.slow
 def test_an_old_request_comes_before_a_new_node():
     review = gxsim.diff(web(), web(cpu="3500m"))
     [change] = list_fixes(review.fixes)[0].changes
@@ -40,6 +42,7 @@ def test_an_old_request_comes_before_a_new_node():
     assert list_errors(gxsim.diff(web(), web(cpu="3500m"), set=change.value)) == []
 
 
+@pytest.mark.slow
 def test_more_replicas_get_a_node_and_are_not_undone():
     fix = list_fixes(gxsim.diff(web(cpu="1"), web(8, cpu="1")).fixes)[0]
     assert (fix.label, {change.option for change in fix.changes}) == (Label.FIX, {"add_node"})
@@ -60,6 +63,7 @@ def test_an_old_value_is_kept_unless_it_may_be_secret(check, label):
     assert any(line.endswith(message) for line in annotations(review.findings.columns))
 
 
+@pytest.mark.slow
 def test_the_verdict_needs_no_trial():
     review = gxsim.diff(web(2), web(1))
     assert review.fails

@@ -326,6 +326,7 @@ def test_a_finding_names_each_source_with_its_own_targets():
     assert "from outside to web" in row["message"]
 
 
+@pytest.mark.slow
 def test_a_new_policy_that_misses_its_pods_for_want_of_a_namespace_is_named_once():
     written(Path("old.yaml"), [*NODES, *APPS])
     written(Path("new.yaml"), [*NODES, *APPS, DENY | {"metadata": {"name": "deny"}}])

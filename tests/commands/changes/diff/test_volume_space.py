@@ -53,6 +53,7 @@ def test_a_class_without_a_count_has_the_default_replicas(tmp_path):
     assert list_findings(apply(tmp_path, [*DISKS, setting], claim("files", 250))) == []
 
 
+@pytest.mark.slow
 def test_the_volumes_of_a_stateful_set_count(tmp_path):
     database = b.stateful_set("shop/db", 1, storage=b.pvc_spec("450Gi", storageClassName="longhorn"))
     assert [severity for _, severity in list_findings(apply(tmp_path, DISKS, database))] == ["error"]

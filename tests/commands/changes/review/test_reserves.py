@@ -82,6 +82,7 @@ def test_bench_stores_each_known_reserve_of_the_fullest_pool():
     assert metric_title("pool_cpu_percent *, node") == "cpu_percent(*, node)"
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("stored", "verdicts"), [({}, []), ({"pool_cpu_percent *, node": 10}, ["changed"])])
 def test_only_its_bound_fails_a_reserve_whatever_the_baseline_has(stored, verdicts, tmp_path):
     first, file = bench(6, "cpu_percent(*, node) < 80"), tmp_path / "baseline.json"

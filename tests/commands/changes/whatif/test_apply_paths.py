@@ -21,6 +21,7 @@ def test_the_patches_of_a_fix_end_the_outage(tmp_path, folder):
     assert CliRunner().invoke(app, [*lose, "--apply", str(tmp_path / folder)]).exit_code == 0
 
 
+@pytest.mark.slow
 def test_a_patch_in_a_folder_is_applied_only_on_request(tmp_path):
     b.write_list(tmp_path / "cluster.json", CLUSTER)
     patch = b.resource("Deployment", "shop/web", spec={"replicas": 3})

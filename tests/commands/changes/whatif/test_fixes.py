@@ -24,6 +24,7 @@ def with_fix(given, fix):
     return options
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("replicas", "option"), [(7, "add_node"), (1, "scale")])
 def test_a_fix_ends_the_errors_of_the_change(replicas, option):
     given = {"scale": f"shop/web={replicas}"}
@@ -34,10 +35,12 @@ def test_a_fix_ends_the_errors_of_the_change(replicas, option):
     assert not gxsim.whatif(SHOP, **with_fix(given, fix)).verdict.is_error
 
 
+@pytest.mark.slow
 def test_a_safe_change_has_no_fixes():
     assert len(gxsim.whatif(SHOP, add_node="like=a").tables["fixes"]) == 0
 
 
+@pytest.mark.slow
 def test_a_later_outage_that_lasts_for_want_of_a_control_plane_has_its_fix():
     role = {"node-role.kubernetes.io/control-plane": "", "node-role.kubernetes.io/etcd": ""}
     nodes = [b.node(name, cpu=cpu, labels=role, ready=True) for name, cpu in (("a", "2"), ("b", "4"), ("c", "8"))]
@@ -51,6 +54,7 @@ def test_a_later_outage_that_lasts_for_want_of_a_control_plane_has_its_fix():
     assert "permanently" not in render(result).headline
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("cpu", "is_permanent"), [("3", True), ("1", False)])
 def test_the_root_causes_give_the_downtime_of_the_change(cpu, is_permanent):
     nodes = [b.node("a", cpu="4", ready=True), b.node("b", cpu="2", ready=True)]
@@ -61,24 +65,28 @@ def test_the_root_causes_give_the_downtime_of_the_change(cpu, is_permanent):
     assert cause["downtime_s"] > 0
 
 
+@pytest.mark.slow
 def test_a_fix_is_tried_although_the_change_alone_takes_all_the_work(monkeypatch):
     monkeypatch.setattr(fixes, "WORK_PER_DISPLACED_POD", DEFAULT_WORK)
     fix = list_fixes(gxsim.whatif(SHOP, scale="shop/web=7").fixes)[0]
     assert (fix.label, fix.changes[0].option) == (Label.FIX, "add_node")
 
 
+@pytest.mark.slow
 def test_fixes_are_tried_after_an_applied_dict():
     result = gxsim.whatif(SHOP, apply=b.deployment("shop/web", 7, cpu="1"))
     fix = list_fixes(result.fixes)[0]
     assert (fix.label, fix.changes[0].option) == (Label.FIX, "add_node")
 
 
+@pytest.mark.slow
 def test_a_node_for_pending_pods_helps_although_the_requests_still_grow():
     result = gxsim.whatif(SHOP, scale="shop/web=3")
     [row] = (row for row in result.fixes.rows() if "rule=capacity" in row["where"])
     assert (row["label"], row["before"], row["after"]) == ("Fix", 1, 0)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("worker_zones", "copied"), [("abc", []), ("ac", ["like=cp-b,count=1"])])
 def test_a_removed_control_plane_node_is_replaced_in_its_zone(worker_zones, copied):
     role = {"node-role.kubernetes.io/control-plane": "", "node-role.kubernetes.io/etcd": ""}
@@ -90,6 +98,7 @@ def test_a_removed_control_plane_node_is_replaced_in_its_zone(worker_zones, copi
     assert [change.value for change in fix.changes if change.option == "add_node"] == copied
 
 
+@pytest.mark.slow
 def test_a_full_quota_has_one_block_with_the_rollouts_that_it_stalls():
     quota = b.resource("ResourceQuota", "shop/all", spec={"hard": {"requests.cpu": "2"}})
     surging = {"rollingUpdate": {"maxSurge": 1, "maxUnavailable": 0}}

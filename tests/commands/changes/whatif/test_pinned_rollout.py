@@ -24,6 +24,7 @@ CLAIM = {
 }
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("has_volume", "remedy"), [(False, Remedy.SEPARATE_NODE), (True, Remedy.SCHEDULING_RULES)])
 def test_a_new_node_is_advised_only_if_the_pod_can_move(tmp_path, has_volume, remedy):
     db = builders.workload("StatefulSet", "shop/db", 2)

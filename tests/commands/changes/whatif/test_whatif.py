@@ -236,6 +236,7 @@ def test_the_documented_cluster_without_its_planned_node(tmp_path: Path) -> None
     assert column(answer, "typical pods that still fit")[1] < column(answer, "typical pods that still fit")[0]
 
 
+@pytest.mark.slow
 def test_quality_counts_what_waits(file: Path) -> None:
     answer = whatif([file], scale=["deploy/web=20"])
     figures = measure_quality(answer.after).metrics

@@ -116,6 +116,7 @@ def test_a_claim_that_grows_asks_the_quota_for_the_difference(
         assert list(gxsim.whatif(file, **change).difference.refused_updates.columns["why"]) == reasons
 
 
+@pytest.mark.slow
 def test_a_replica_count_that_is_taken_back_still_shows_its_pending_pods(tmp_path: Path) -> None:
     file = saved(tmp_path, "a.json", node("a"), node("b"), requesting("1", replicas=2))
     result = gxsim.whatif(file, scale=["web=20", "web=2"])
@@ -124,6 +125,7 @@ def test_a_replica_count_that_is_taken_back_still_shows_its_pending_pods(tmp_pat
     assert gxsim.whatif(file, scale=["web=3", "web=2"]).verdict is Verdict.OK
 
 
+@pytest.mark.slow
 def test_pending_pods_between_different_options_are_no_warning(tmp_path: Path) -> None:
     file = saved(tmp_path, "a.json", node("a"), node("b"), requesting("1", replicas=2))
     larger = saved(tmp_path, "b.json", requesting("1", replicas=20))

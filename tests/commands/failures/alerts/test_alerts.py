@@ -272,6 +272,7 @@ def test_a_rule_on_objects_misses_what_fails_while_the_api_server_is_away(scenar
     assert only(gxsim.alerts(scenario([rule(NOT_READY)], stop("c"), away)).silent_rules)["cause"] == "API server away"
 
 
+@pytest.mark.slow
 def test_a_watchdog_is_named_that_falls_silent_with_its_prometheus(scenario):
     answer = gxsim.alerts(scenario([rule(NOT_READY), rule("vector(1)", name="Watchdog")], stop("a")))
     assert "Watchdog falls silent" in only(answer.alert_failures)["why_not"]

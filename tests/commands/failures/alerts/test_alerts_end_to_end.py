@@ -36,6 +36,7 @@ def configured(objects, program, **fields):
     return objects
 
 
+@pytest.mark.slow
 def test_a_webhook_in_the_cluster_is_notified_when_its_pod_is_back(answer):
     receivers = [{"name": "pager", "webhook_configs": [{"url": "http://hook.shop/alerts"}]}]
     objects = configured(cluster(NODE_IS_LOST, PAGER), "alertmanager", receivers=receivers)

@@ -13,6 +13,7 @@ def static_pod(on):
     return pod(f"shop/proxy-{on}", on, labels={"app": "proxy"}, owner=owner_reference("Node", on), metadata=mirror)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("hosts", "is_proposed"), [("a", True), ("ab", False)])
 def test_a_static_pod_needs_a_second_node_only_if_it_has_no_peer(tmp_path, hosts, is_proposed):
     nodes = node("a", cpu="8"), node("b", cpu="2")
@@ -27,6 +28,7 @@ def test_a_static_pod_needs_a_second_node_only_if_it_has_no_peer(tmp_path, hosts
     assert ("shop/proxy-a" in names) is is_proposed
 
 
+@pytest.mark.slow
 def test_a_database_gets_the_change_that_survive_tries():
     shop = TESTS.parent / "docs" / "example" / "shop.yaml"
     [action] = list_fixes(gxsim.availability(shop).fixes)

@@ -42,6 +42,7 @@ def test_a_range_is_that_of_the_single_runs_and_the_tables_are_of_the_first(tmp_
     assert "ranges" in [grid.name for grid in render(result).details()]
 
 
+@pytest.mark.slow
 def test_workers_give_the_same_as_one_process(tmp_path: Path) -> None:
     files, tables = scenario(slow_web(tmp_path, start=["10s", "50s"]), KILL), []
     for jobs in (1, 2):

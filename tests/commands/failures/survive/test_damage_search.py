@@ -186,6 +186,7 @@ def test_a_later_job_may_preempt_after_a_failure(tmp_path, job_cpu, preempts):
     assert may_hide_effects(sweep.screen, empty_node.nodes) == preempts
 
 
+@pytest.mark.slow
 def test_the_score_reuses_only_runs_that_do_not_depend_on_the_scheduling_order(monkeypatch):
     """After node a fails, api preempts search only if it reaches the scheduler before web."""
     monkeypatch.setattr("gxsim.analysis.base.runs.order_search.MAX_RUNS", 8)
@@ -201,6 +202,7 @@ def test_the_score_reuses_only_runs_that_do_not_depend_on_the_scheduling_order(m
     assert reused == {"b": {"default/search"}}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", [1, 2, 3])
 def test_a_failure_is_explained_in_its_worst_order(monkeypatch, seed):
     """After node a fails, api preempts search in only some orders."""

@@ -110,6 +110,7 @@ def test_credentials_are_redacted_in_memory(serve):
     assert ("DB_PASSWORD" in text, "hunter2" in text) == (True, False)
 
 
+@pytest.mark.slow
 def test_an_unknown_context_is_named(serve):
     serve()
     with pytest.raises(ScenarioError, match="staging"):

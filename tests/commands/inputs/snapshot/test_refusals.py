@@ -124,6 +124,7 @@ def test_a_later_answer_names_the_refused_kind(tmp_path, kind, is_supplied, is_g
     assert (pluralise_kind(kind.partition(".")[0]) in subjects) == (not is_supplied)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("kind", "verdict"),
     [("IngressRoute.traefik.io", Verdict.UNKNOWN), ("GatewayClass.gateway.networking.k8s.io", Verdict.OK)],

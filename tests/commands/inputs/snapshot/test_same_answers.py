@@ -96,6 +96,7 @@ def test_a_gap_that_the_objects_still_show_is_not_recorded_and_can_be_closed():
     assert "gaps" not in json.loads(Path("saved.json").read_text())["metadata"]["gxsim"]
 
 
+@pytest.mark.slow
 def test_a_recorded_gap_survives_saving_again():
     _, saved, _ = forms_of(WEB, kyverno_policy())
     Path("again").mkdir()
@@ -137,6 +138,7 @@ def test_a_gap_that_cannot_be_understood_is_never_ignored(gaps, is_error):
         assert gxsim.place(path).verdict is Verdict.UNKNOWN
 
 
+@pytest.mark.slow
 def test_check_fails_on_unrendered_releases_in_every_form():
     releases = [flux_kustomization(name, f"./{name}-absent") for name in ("private", "private-too")]
     _, saved, _ = forms = forms_of(WEB, files={"flux.yaml": "\n---\n".join(releases)})
@@ -178,6 +180,7 @@ def test_a_custom_image_of_a_datastore_is_still_suspected(image, store):
     assert "private" not in Path("anonymised.json").read_text()
 
 
+@pytest.mark.slow
 def test_what_a_distribution_ships_is_not_reported():
     pods = [b.deployment(f"kube-system/{name}", pod_spec={"hostNetwork": True}) for name in ("kindnet", "private")]
     for form in forms_of(*pods):

@@ -38,6 +38,7 @@ def save(*before, **options):
     write_baseline("baseline.json", *run_suite(write_case(*before, **options), speed=False))
 
 
+@pytest.mark.slow
 def test_three_replicas_that_become_one_fail_the_gate_by_name():
     save(3)
     assert bench(2).passed
@@ -46,6 +47,7 @@ def test_three_replicas_that_become_one_fail_the_gate_by_name():
     assert "a node failure now takes down shop/web for ~6m" in render(result).headline
 
 
+@pytest.mark.slow
 def test_an_outage_within_its_target_and_a_new_workload_pass():
     save(3)
     assert bench(1, expect=["unavailable(shop/*) < 10m"]).passed
@@ -57,6 +59,7 @@ def test_an_outage_until_repair_is_stored():
     assert read_baseline("baseline.json")["all"].outages == {"shop/web": inf}
 
 
+@pytest.mark.slow
 def test_an_older_baseline_says_what_it_cannot_compare():
     save(3)
     assert bench(3).uncompared == []
@@ -68,6 +71,7 @@ def test_an_older_baseline_says_what_it_cannot_compare():
     assert "no outages" in render(result).foot.not_checked[0]
 
 
+@pytest.mark.slow
 def test_a_case_that_is_too_large_to_simulate_still_gets_a_baseline():
     group = {"name": "ring", "namespace": "shop", "podSelector": {"app": "ring"}}
     ring = [k8s.stateful_set("shop/ring", 22, cpu="1m"), k8s.document("Model", consensusGroups=[group])]

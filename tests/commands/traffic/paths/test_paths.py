@@ -126,6 +126,7 @@ def test_a_fix_asks_for_no_more_cpu_than_a_node_has(tmp_path):
     assert "needs 1.5 CPUs, more than any node has" in gxsim.paths(file, advise=False).problems[0].fix
 
 
+@pytest.mark.slow_variations
 def test_a_lasting_overload_is_one_problem_without_an_end(tmp_path):
     stop = {"kind": "NodeChaos", "action": "node-stop", "selector": {"nodes": ["n0"]}, "at": "10s"}
     options = {"rate": 70, "cores": (8, 8), "horizon": "4m", "faults": [stop]}
@@ -170,6 +171,7 @@ def test_more_load_on_an_unknown_capacity_is_unknown(tmp_path):
 # ---- changes
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("cpu", "when_doubled"), [({}, Verdict.UNKNOWN), ({"cpuTime": "5ms"}, Verdict.OK)])
 def test_more_load_is_ok_only_with_a_known_cpu_time(tmp_path, cpu, when_doubled):
     parts = service("web"), model(10, stations=[WEB | cpu]), own("Scenario", horizon="1m")

@@ -21,6 +21,7 @@ STEADY = [(time_s, Span("web", 0, 20, [query(5, 10)])) for time_s in poisson_tim
 KNOWN_DATABASE = {"stations": [{"step": "shop/db", "servers": 50}]}
 
 
+@pytest.mark.slow
 def test_slow_calls_stay_together(tmp_path):
     slow, quick = (Span("web", 0, 5 * ms, [query(turn * ms, ms) for turn in range(4)]) for ms in (100, 2))
     result = gxsim.paths(load_shop(tmp_path, [(n / 40, quick if n % 20 else slow) for n in range(200)]), advise=False)
@@ -28,6 +29,7 @@ def test_slow_calls_stay_together(tmp_path):
     assert (result.verdict, result.traced.is_changed) == (Verdict.OK, False)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("rate", "harm"), [(50, Verdict.OK), (400, Verdict.UNKNOWN)])
 def test_unknown_workers_carry_only_the_concurrency_that_was_seen(tmp_path, rate, harm):
     result = gxsim.paths(load_shop(tmp_path, STEADY), rate=rate, advise=False)
@@ -35,6 +37,7 @@ def test_unknown_workers_carry_only_the_concurrency_that_was_seen(tmp_path, rate
     assert set(result.tables["saturation"].columns["saturation_rate"]) == {None}
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("pool", "unproven"), [(2, {}), (3, {"shop/db": 2})])
 def test_a_pool_bounds_the_concurrency_of_unknown_workers(tmp_path, pool, unproven):
     requests = [(number / 40, Span("web", 0, 20, [query(5, 10), query(5, 10)])) for number in range(50)]
@@ -49,6 +52,7 @@ def test_unmatched_names_are_shown_with_the_entry_that_settles_them(tmp_path, ot
     assert "observedNames" in "".join(terminal_lines(paths_answer(result)))
 
 
+@pytest.mark.slow
 def test_more_load_on_an_unmatched_program_is_unknown(tmp_path):
     requests = [(number / 40, Span("web", 0, 20, [Span("billing", 5, 10)])) for number in range(50)]
     result = gxsim.paths(load_shop(tmp_path, requests, workers=8), rate=60, advise=False)
@@ -56,6 +60,7 @@ def test_more_load_on_an_unmatched_program_is_unknown(tmp_path):
     assert "observedNames" in "".join(terminal_lines(paths_answer(result)))
 
 
+@pytest.mark.slow
 def test_more_load_degrades_known_workers(tmp_path):
     case = load_shop(tmp_path, STEADY, KNOWN_DATABASE, workers=4)
     result = gxsim.paths(gxsim.cluster(case).load(4.5), advise=False)
@@ -69,6 +74,7 @@ def test_more_load_degrades_known_workers(tmp_path):
     assert_fits_screen(text)
 
 
+@pytest.mark.slow
 def test_a_simulation_that_contradicts_the_traces_is_unknown(tmp_path):
     result = gxsim.paths(load_shop(tmp_path, STEADY, {"traces": {"sampledShare": 0.5}}, workers=1), advise=False)
     assert (result.verdict, result.is_contradicted) == (Verdict.UNKNOWN, True)
@@ -88,6 +94,7 @@ def test_a_queue_before_the_first_span_is_named_as_the_cause_of_a_mismatch(tmp_p
     assert "100/s" in "".join(terminal_lines(paths_answer(result)))
 
 
+@pytest.mark.slow
 def test_a_mismatch_does_not_hide_an_overload(tmp_path):
     result = gxsim.paths(load_hidden_queue(tmp_path), rate=110, advise=False)
     assert (result.verdict, result.traced.mismatch is None) == (Verdict.DEGRADED, False)
@@ -116,6 +123,7 @@ def test_a_difference_within_the_sampling_error_is_no_mismatch(traces, mismatche
     assert [shift.percentile for shift in find_mismatches(np.linspace(0, 1, traces), total)] == mismatches
 
 
+@pytest.mark.slow
 def test_the_written_model_loads_again_and_confirms_nothing(tmp_path):
     case = load_shop(tmp_path, STEADY, workers=4)
     written = load_shop(tmp_path, [], yaml.safe_load("\n".join(model_file_lines(case)))["spec"], workers=4)
@@ -128,6 +136,7 @@ def test_the_written_model_loads_again_and_confirms_nothing(tmp_path):
         assert {edge.is_certain for edge in edges} == {False}
 
 
+@pytest.mark.slow
 def test_the_timeouts_of_an_ingress_apply_to_traced_paths(tmp_path):
     controller, service = application("ingress-nginx-controller")
     controller["spec"]["template"]["spec"]["containers"][0]["image"] = (
@@ -188,6 +197,7 @@ def predict_under_quota(folder, mean_ms, limit_milli, workers, traced_busy, busy
     return gxsim.paths(case, rate=float(busy * max_rate), advise=False), np.quantile(real_s, [0.5, 0.99])
 
 
+@pytest.mark.slow
 def test_traced_throttling_is_not_counted_twice(tmp_path):
     result, real_s = predict_under_quota(tmp_path, 30, 300, workers=4, traced_busy=0.25, busy=0.6)
     assert result.traced.mismatch is None

@@ -66,6 +66,7 @@ def test_two_spellings_of_one_workload_are_one_scope(write):
         forecast(write(*NODES, WEB), ["web=1%/month", "shop/web=2%/month"])
 
 
+@pytest.mark.slow
 def test_a_peak_ends_but_its_nodes_and_its_quota_stay(write):
     quota = b.resource("ResourceQuota", "shop/team", spec={"hard": {"requests.cpu": "7"}})
     plan = forecast(write(*NODES, WEB, quota), ["2x@2027-03..2027-03", "10%/year"], months=3).plan
@@ -111,6 +112,7 @@ def test_a_delivery_replaces_a_retired_node_only_if_it_is_in_time(write, deliver
     assert [plan.count_nodes(month) for month in (1, 2, 3)] == [3, 3, 3 + len(orders)]
 
 
+@pytest.mark.slow
 def test_a_purchase_is_put_down_to_the_retirement_of_its_own_month(write):
     plan = forecast(write(*NODES, WEB), months=4, remove_node=["a@2027-03", "b@2027-05"]).plan
     purchases = [step for step in plan.steps if step.kind is StepKind.NODES]
@@ -192,6 +194,7 @@ def test_a_limit_that_only_the_high_rate_reaches_is_named(write):
     assert further == ["–", "–", "raise quota shop/team by the end of February 2027"]
 
 
+@pytest.mark.slow
 def test_new_nodes_have_a_cost_although_the_owned_ones_have_none(write):
     result = forecast(write(*NODES, WEB), "10%/month", months=6, shapes="cpu=4,memory=16Gi,price=$0.50")
     assert (result.plan.cost_today, result.plan.budget.monthly_cost) == (None, 365)
@@ -199,6 +202,7 @@ def test_new_nodes_have_a_cost_although_the_owned_ones_have_none(write):
     assert result.tables["pool_months"].columns["billed_cost"] == [0, 0, 0, 0, 365, 365, 0]
 
 
+@pytest.mark.slow
 def test_like_edits_share_a_row_and_no_purchase_is_cut(write):
     plan = forecast(write(*NODES, WEB), "10%/month", months=4).plan
     edit = replace(plan.steps[0], kind=StepKind.CPU_REQUEST, amounts={"cpu": read_quantity(1)})
@@ -230,6 +234,7 @@ def test_half_of_the_replicas_are_enough_except_for_a_quorum(write, image, kind)
     assert [(step.kind, step.node_count) for step in plan.steps] == [(kind, 1)]
 
 
+@pytest.mark.slow
 def test_fewer_than_half_of_the_replicas_are_not_enough(write):
     plan = forecast(write(*NODES, apart(b.deployment, "proxy", 3)), "0", months=1, survive="node=2").plan
     assert (outline(plan), outline(plan, StepKind.SPARE)) == ([(0, 1)], [(0, 1)])
@@ -245,6 +250,7 @@ def test_requests_without_nodes_follow_the_same_timeline(write):
         forecast_demand(case, parse_plan_question(["1%/month"], lead_times=["1w"]), horizon_days="3mo")
 
 
+@pytest.mark.slow
 def test_the_limit_of_a_pool_is_never_cut(write):
     plan = forecast(write(*NODES, WEB), "10%/month", months=4).plan
     limit = replace(plan.steps[0], kind=StepKind.POOL_LIMIT, month=4, amounts={"cpu": read_quantity(40)})

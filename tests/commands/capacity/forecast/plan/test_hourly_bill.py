@@ -65,6 +65,7 @@ def test_each_hour_has_the_nodes_of_its_pods(tmp_path, option):
     assert [*grid_rows(answer.table)[0].values()] == ["Mar–Apr 2026", "apps", "1", "3.0", "8", "438 EUR"]
 
 
+@pytest.mark.slow
 def test_weekends_count(tmp_path):
     def weekdays(hour):
         return office_hours(hour) if hour % 168 < 120 else 1.9
@@ -73,6 +74,7 @@ def test_weekends_count(tmp_path):
     assert apps_by_month(forecast(write_case(tmp_path, weekdays)))[0] == (1, round(fmean(hourly), 2), 4)
 
 
+@pytest.mark.slow
 def test_without_a_week_the_bill_is_that_of_the_peak(tmp_path):
     result = forecast(write_case(tmp_path, days=3))
     assert apps_by_month(result)[0] == (None, None, 4)
@@ -94,6 +96,7 @@ def test_settings_raise_the_floor(tmp_path, options, nodes):
     assert apps_by_month(forecast(write_case(tmp_path, **options)))[0] == nodes
 
 
+@pytest.mark.slow
 def test_pods_that_share_no_node_are_not_packed(tmp_path):
     port = {"ports": [{"containerPort": 80, "hostPort": 80}]}
     containers = [b.container(resources={"requests": {"cpu": "2"}}) | port]
@@ -101,6 +104,7 @@ def test_pods_that_share_no_node_are_not_packed(tmp_path):
     assert apps_by_month(forecast(files))[0] == (2, 4, 8)
 
 
+@pytest.mark.slow
 def test_pods_that_are_spread_over_zones_keep_a_node_in_each(tmp_path):
     spread = {
         "maxSkew": 1,

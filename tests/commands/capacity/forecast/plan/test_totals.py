@@ -29,6 +29,7 @@ def list_bills(plan):
     return [plan.bill_in(month) for month in range(plan.months)]
 
 
+@pytest.mark.slow
 def test_the_billed_rows_add_up_to_the_total_of_the_headline(write):
     """At 10% a month, 6 CPUs pass 8 in the fifth month, and 12 at the horizon."""
     reply = gxsim.cluster(write(*NODES, WEB)).forecast(growth="10%/month", start="2027-05", horizon_days="2027-12")
@@ -61,6 +62,7 @@ def test_an_autoscaled_peak_is_billed_by_the_day(write, days, shares):
     assert list_bills(plan) == pytest.approx([plan.cost_today * (1 + share) for share in shares], abs=0.01)
 
 
+@pytest.mark.slow
 def test_fixed_nodes_are_billed_from_the_first_day_of_their_peak_and_stay(write):
     peaks = ["2x@2027-04-21..2027-04-22", "2x@2027-05-10..2027-05-11"]
     plan = gxsim.forecast(write(*NODES, WEB), growth=peaks, start="2027-03", horizon_days="3mo").plan

@@ -55,6 +55,7 @@ def test_idle_requests_that_do_not_grow_hide_no_usage_that_does(tmp_path):
     assert result.pod_growth.usage_excesses == (UsageExcess("workers", "memory", 8 * GI, 12 * GI),)
 
 
+@pytest.mark.slow
 def test_quotas_still_count_requests(tmp_path):
     quota = b.resource("ResourceQuota", "shop/memory", spec={"hard": {"requests.memory": "14Gi"}})
     result = forecast(tmp_path, ["50m,1.5Gi", "50m,1.5Gi"], quota)

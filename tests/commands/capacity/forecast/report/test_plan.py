@@ -30,6 +30,7 @@ def column(result, title):
     return [row.get(title) for row in grid_rows(render(result).table)]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("objects", "dates"), [([STAMP], ["October 2024", "February 2025"]), ([], ["in 4 months", "in 8 months"])]
 )
@@ -37,11 +38,13 @@ def test_dates_count_from_the_input_if_it_has_a_time(objects, dates):
     assert column(forecast(*objects), "When") == dates
 
 
+@pytest.mark.slow
 def test_a_lead_time_and_a_last_month_count_from_the_input():
     plan = gxsim.forecast([*NODES, WEB, STAMP], growth="10%/month", horizon_days="2024-10", lead_time="1mo").plan
     assert (plan.start, plan.months, plan.steps[0].order_by) == (date(2024, 6, 5), 5, date(2024, 9, 1))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("options", "title", "price"),
     [({"shapes": PRICED}, "Cost a month", "146 USD"), ({"purchase_price": "900EUR"}, "Price", "900 EUR")],
@@ -59,6 +62,7 @@ def test_the_month_at_the_horizon_is_the_end_of_the_period(first, last, text):
     assert Calendar(date(2027, 1, 9), end=12).format_period(first, last) == text
 
 
+@pytest.mark.slow
 def test_the_foot_has_at_most_eight_lines_although_there_is_more_to_say():
     growth = {"name": "logs", "perDay": ["1Gi", "2Gi"]}
     disk = b.node("disk", cpu="1", zone="a")

@@ -177,6 +177,7 @@ def test_backups_move_off_a_disk_that_lasts_without_them(per_day: str, is_moved:
     assert ("--with off-node-backup=dump" in tried) == is_moved
 
 
+@pytest.mark.slow_variations
 def test_a_resize_that_the_fix_makes_needless_is_no_row_of_the_plan(tmp_path: Path) -> None:
     forecast_with_backups(tmp_path, "perDay: [200Mi, 200Mi]")
     web = constrained_deployment("web", 7, cpu="1")
@@ -227,6 +228,7 @@ def test_a_write_rate_that_the_dates_ignore_is_on_the_default_screen(rate, from_
     assert ("--traffic" in screen(render(result.answer))) == warns
 
 
+@pytest.mark.slow
 def test_a_disk_that_fills_after_the_first_order_stays_in_the_headline(tmp_path):
     (tmp_path / "cluster.yaml").write_text(CLUSTER.replace("[2Gi, 2Gi]", "[100Mi, 100Mi]"))
     web = constrained_deployment("web", 6, cpu="1")

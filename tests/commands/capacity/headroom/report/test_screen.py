@@ -34,6 +34,7 @@ def test_pods_that_are_pending_now_are_not_blamed_on_failures_or_reported_twice(
     assert "other node failure" not in text
 
 
+@pytest.mark.slow
 def test_tainted_control_plane_nodes_do_not_count_as_capacity(tmp_path):
     tainted = builders.node("cp", control_plane=True) | {"spec": {"taints": [{"key": "cp", "effect": "NoSchedule"}]}}
     result = gxsim.headroom(cluster(tmp_path, 6, tainted, nodes=2))
@@ -42,6 +43,7 @@ def test_tainted_control_plane_nodes_do_not_count_as_capacity(tmp_path):
     assert result.candidate_nodes == {"node-0", "node-1"}
 
 
+@pytest.mark.slow
 def test_the_count_at_n_minus_1_stays_in_the_headline_beside_pending_pods(tmp_path):
     nodes = [builders.node("large", cpu="16"), builders.node("small", cpu="4")]
     pods = builders.running(builders.deployment("shop/big", 1, cpu="10"), ["large"])

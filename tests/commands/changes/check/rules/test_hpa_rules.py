@@ -112,6 +112,7 @@ def test_an_hpa_may_not_newly_add_pods_to_a_read_write_once_pvc(old, new, verdic
     assert (result.verdict, len(causes(result))) == (verdict, verdict is Verdict.WARNING)
 
 
+@pytest.mark.slow
 def test_keda_scales_to_zero_without_the_feature_gate():
     owner = {"apiVersion": "keda.sh/v1alpha1", "kind": "ScaledObject", "name": "web", "uid": "1", "controller": True}
     owned = b.with_metadata(hpa(min_replicas=0), ownerReferences=[owner])

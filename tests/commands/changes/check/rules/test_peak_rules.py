@@ -68,6 +68,7 @@ def test_check_reports_a_peak_that_takes_a_service_down(tmp_path, objects, sever
     assert peak_severities(gxsim.check(write(tmp_path / "cluster.yaml", objects))) == severities
 
 
+@pytest.mark.slow
 def test_the_finding_names_the_victim_and_the_replicas_that_fit(tmp_path):
     findings = gxsim.check(write(tmp_path / "cluster.yaml", web(8, HIGH))).all_findings
     [finding] = [finding for finding in findings if finding.rule == "peak"]

@@ -65,6 +65,7 @@ def test_repeated_findings_are_merged(tmp_path):
     assert diff_comment(review).count("**INFO**") == 3
 
 
+@pytest.mark.slow_variations
 def test_new_image(diff, request):
     assert_transcript(request, "diff_new_image", screen(diff(WEB, WEB.replace("web:1", "web:2"))))
 

@@ -241,6 +241,7 @@ def test_a_change_may_add_the_service_that_the_model_names():
     assert not review([web(), needs], [web(), needs, deployment("shop/db", 2), service("shop/db")]).fails
 
 
+@pytest.mark.slow
 def test_a_preference_for_one_node_outweighs_redundancy():
     term = {"labelSelector": {"matchLabels": {"app": "web"}}, "topologyKey": HOSTNAME}
     preferred = {"preferredDuringSchedulingIgnoredDuringExecution": [{"weight": 1, "podAffinityTerm": term}]}

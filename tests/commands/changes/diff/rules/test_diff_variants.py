@@ -106,6 +106,7 @@ def test_a_change_is_found_with_its_object_and_severity(diff, change):
     assert result.exit_code == (severity == "error")
 
 
+@pytest.mark.slow
 def test_a_node_goes_although_a_pod_of_the_input_names_it(diff):
     spec = "{nodeName: node-2, containers: [{name: main, image: tool}]}"
     pod = f"---\napiVersion: v1\nkind: Pod\nmetadata: {{name: tool}}\nspec: {spec}\n"

@@ -241,6 +241,7 @@ def in_zone_a():
     return {"affinity": {"nodeAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": preferred}}}
 
 
+@pytest.mark.slow_variations
 @pytest.mark.usefixtures("any_size")
 def test_a_further_replica_exhausts_memory_only_after_a_zone_failure(losses):
     share = [builders.node(f"a{number}", memory="32Gi", zone="a") for number in range(2)]
@@ -277,6 +278,7 @@ def test_a_zone_that_is_already_short_blocks_only_a_larger_shortage_or_a_new_ris
     assert [(row["rule"], row["after"]) for row in findings] == [("zone-loss", "until repaired")] * count
 
 
+@pytest.mark.slow
 def test_an_outage_is_blamed_on_the_control_plane_only_if_the_same_failure_stops_that():
     def build_cluster(control_plane_nodes, **cart_spec):
         machines = [builders.node(f"node-{n}", cpu=str(2 + n), control_plane=n < control_plane_nodes) for n in range(4)]

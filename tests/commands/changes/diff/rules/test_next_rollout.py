@@ -29,6 +29,7 @@ def severities(result, rule="strategy"):
     return [finding.severity for finding in result.all_findings if finding.rule == rule]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("added", "expected"),
     [
@@ -47,17 +48,20 @@ def test_a_strategy_that_stops_a_service(added, expected):
     assert (severities(result), result.fails) == (expected, False)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("cpu", "expected"), [("5", ["info"]), ("3", ["warning"])])
 def test_downtime_is_information_if_no_node_fits_a_surge_pod(cpu, expected):
     assert severities(review([ui(cpu=cpu, strategy=rolling(1)), SERVICE], NODES)) == expected
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("hard", "expected"), [("1500m", ["warning"]), ("2", [])])
 def test_a_quota_that_leaves_no_surge_pod(hard, expected):
     quota = resource("ResourceQuota", "shop/cpu", spec={"hard": {"cpu": hard}})
     assert severities(review([ui(cpu="1")], [quota]), "quota") == expected
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("added", "shared"),
     [
@@ -85,6 +89,7 @@ def test_the_headline_names_a_stall_before_a_blocked_drain():
     assert diff_answer(result).headline.startswith("shop/ui: the next rollout stalls")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "max_surge", "remedy"),
     [
@@ -99,12 +104,14 @@ def test_no_fix_makes_the_pods_of_a_controller_overlap(name, max_surge, remedy):
     assert [finding.fix.remedy for finding in result.all_findings if finding.rule == "strategy"] == [remedy]
 
 
+@pytest.mark.slow
 def test_a_workload_that_argo_cd_recreates_has_no_strategy_to_choose():
     recreated = ui(strategy=rolling(1))
     recreated["metadata"]["annotations"] = {"argocd.argoproj.io/sync-options": "Replace=true,Force=true"}
     assert severities(review([recreated, SERVICE])) == []
 
 
+@pytest.mark.slow
 def test_a_statefulset_needs_no_quota_for_a_surge_pod():
     quota = resource("ResourceQuota", "shop/cpu", spec={"hard": {"cpu": "1500m"}})
     assert severities(review([ui(cpu="1") | {"kind": "StatefulSet"}], [quota]), "quota") == []

@@ -36,6 +36,7 @@ def list_preempted(result):
     return [(finding.object, finding.severity, finding.after) for finding in findings]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("small_cpu", "expected"), [("2", [("shop/report", "warning", "1")]), ("3", [])])
 def test_a_victim_that_any_restart_leaves_down_is_an_error(tmp_path, small_cpu, expected):
     result = update_image(tmp_path, write_cluster(tmp_path, SURGES, small_cpu=small_cpu), SURGES)
@@ -56,6 +57,7 @@ def test_a_victim_that_returns_only_by_luck_is_an_error(tmp_path):
     assert returned == {True, False}
 
 
+@pytest.mark.slow
 def test_the_fix_for_pending_victims_has_enough_nodes(tmp_path):
     objects = [*(builders.node(name, cpu="3") for name in "abcd"), builders.priority_class("high", 100)]
     objects += [builders.priority_class("low", -5), *builders.running(web(REPLACES), ["a"])]
@@ -70,6 +72,7 @@ def test_the_fix_for_pending_victims_has_enough_nodes(tmp_path):
         assert nodes in fix.action
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("has_service", "expected"), [(True, [("shop/search", "shop/api")]), (False, [])])
 def test_a_service_that_goes_down_in_another_order_names_its_preemptor(tmp_path, monkeypatch, has_service, expected):
     """If batch takes node b first, api preempts search. The PDB on batch steers the preemption there."""

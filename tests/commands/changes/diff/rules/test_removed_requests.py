@@ -32,6 +32,7 @@ def list_severities(old, new):
     return [finding.severity for finding in findings if finding.rule == "requests"]
 
 
+@pytest.mark.slow
 def test_a_sidecar_that_is_replaced_at_another_position_loses_its_request():
     old, new = ([SIDECAR, MAIN], [MAIN, k8s.container("envoy")])
     assert list_severities(*(k8s.deployment("shop/web", 2, containers=each) for each in (old, new))) == ["error"]

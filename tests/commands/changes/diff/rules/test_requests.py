@@ -102,11 +102,13 @@ def test_memory_in_a_wrong_unit_is_no_information(old, new, severities):
     assert [severity for severity, _ in findings if severity != "info"] == severities
 
 
+@pytest.mark.slow
 def test_nodes_that_fit_a_large_pod_leave_no_doubt():
     nodes = [b.node("a", memory="32Gi"), b.node("b", memory="48Gi")]
     assert not messages(gxsim.diff([*nodes, app(replicas=1)], [*nodes, app(replicas=1, memory="9Gi")]), "not-judged")
 
 
+@pytest.mark.slow_variations
 def test_a_workload_at_zero_counts_only_if_its_own_hpa_wakes_it():
     waking = b.hpa("shop/search", 0, 3)
     old, new = ([app("search", 0, memory=memory), app("web", 0, memory=memory), waking] for memory in ("1Gi", "9Gi"))
@@ -114,6 +116,7 @@ def test_a_workload_at_zero_counts_only_if_its_own_hpa_wakes_it():
     assert [finding.object for finding in findings if finding.rule == "not-judged"] == ["shop/search"]
 
 
+@pytest.mark.slow
 def test_a_removed_request_is_located_in_its_container_and_has_no_total():
     old, new = (
         b.deployment("shop/web", 2, containers=[b.container("proxy"), b.container(**requests)])

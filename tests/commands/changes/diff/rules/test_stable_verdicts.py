@@ -53,6 +53,7 @@ def test_renaming_nodes_changes_no_verdict_or_severity(review, seed):
     assert outcomes[0] == outcomes[1] == outcomes[2]
 
 
+@pytest.mark.slow
 def test_replicas_that_happen_to_share_a_zone_are_a_warning(review):
     nodes = [builders.node(f"node-{number}", labels={ZONE: zone}) for number, zone in enumerate("abb")]
     result = review(app("web", 3), app("web", 2), nodes)

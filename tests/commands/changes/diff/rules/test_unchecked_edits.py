@@ -26,6 +26,7 @@ def sized(request, limit):
     return deployment("shop/web", 2, containers=[container(resources=resources)])
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("limit", "cuts"), [("64Mi", [(64 * MEBIBYTE, 256 * MEBIBYTE)]), ("256Mi", [])])
 def test_a_limit_below_the_old_request_is_unknown_but_passes(limit, cuts):
     result = review([sized("256Mi", "512Mi")], [sized("32Mi", limit)])
@@ -100,6 +101,7 @@ def test_old_copies_and_repeated_namespaces_are_no_findings():
     assert problems(review([WEB, *copies], [WEB, *copies, namespace, dict(namespace)])) == []
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("replicas", "shared", "is_reported"), [(None, [], True), (1, [], False), (None, [hpa("shop/web", 1)], False)]
 )
@@ -176,6 +178,7 @@ def test_an_hpa_above_the_replicas_of_the_manifest(replicas, old, minimum, is_re
     assert resets == ([("3", "2")] if is_reported else [])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("minimum", [1, 2])
 def test_a_new_pdb_that_allows_no_eviction_is_to_be_corrected(minimum):
     worker = deployment("shop/worker", 1, strategy={"type": "Recreate"})
@@ -183,6 +186,7 @@ def test_a_new_pdb_that_allows_no_eviction_is_to_be_corrected(minimum):
     assert [change.field for change in finding.fix.changes] == ["minAvailable", "maxUnavailable"]
 
 
+@pytest.mark.slow
 def test_an_old_pdb_is_not_relaxed_for_a_workload_that_must_run_alone():
     old, new = (deployment("shop/worker", count, strategy={"type": "Recreate"}) for count in (2, 1))
     budget = pdb("shop/worker", minAvailable=1)

@@ -9,6 +9,7 @@ from gxsim.model.base.notes import NoteCode
 from tests.support.gitops import deployment, needs_git, repository, review  # noqa: F401
 
 
+@pytest.mark.slow
 @needs_git
 @pytest.mark.usefixtures("repository")
 def test_files_without_objects_are_counted_on_the_new_side():

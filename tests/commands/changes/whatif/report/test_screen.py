@@ -50,6 +50,7 @@ def test_a_blocked_drain_is_unsafe(tmp_path):
     assert "maxUnavailable" in risk.fixes[0].text
 
 
+@pytest.mark.slow_variations
 def test_safe_change(request, tmp_path):
     assert_transcript(request, "whatif-safe", screen(gxsim.whatif(cluster(tmp_path, 2), scale="web=3")))
 
@@ -73,6 +74,7 @@ def test_removing_needed_capacity_asks_for_a_node(tmp_path):
     assert risks(answer)[0].fixes[0].text.startswith("Add a node like")
 
 
+@pytest.mark.slow
 def test_scaling_to_zero_is_the_cause_of_its_outage(tmp_path):
     [risk] = risks(gxsim.whatif(cluster(tmp_path, 2, builders.service("web")), scale="web=0"))
     assert "replicas from 2 to 0" in risk.why
@@ -147,6 +149,7 @@ def test_a_lost_quorum_stands_for_its_members(gx_without_a_node):
     assert {name for name in names if name.startswith("orderer")} == {"orderers"}
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("cpu", "is_preempted"), [("3", True), ("1", False)])
 def test_an_outage_by_preemption_names_the_preemptor(tmp_path, cpu, is_preempted):
     high = {"priorityClassName": "high", "priority": 100}
@@ -186,6 +189,7 @@ def test_the_headline_names_a_permanent_outage_before_a_brief_one():
     assert answer.headline.startswith("The change takes down staging/queue permanently")
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("hosts", "is_down"), [("a", True), ("ab", False)])
 def test_a_shared_block_counts_pods_per_workload_unless_the_workloads_are_down(hosts, is_down):
     objects = builders.snapshot(builders.node("a", cpu="8"), builders.node("b", cpu="2"))
@@ -197,6 +201,7 @@ def test_a_shared_block_counts_pods_per_workload_unless_the_workloads_are_down(h
     assert bool(block.trigger) != is_down
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("selector", "mentions"), [({}, 1), ({builders.HOSTNAME: "a"}, 2)], ids=["moves", "pinned"])
 def test_the_owner_of_lost_data_is_named_again_only_if_others_stay_down_too(selector, mentions):
     mounts = [{"name": "data", "mountPath": "/var/lib/postgresql/data"}]
@@ -207,6 +212,7 @@ def test_the_owner_of_lost_data_is_named_again_only_if_others_stay_down_too(sele
     assert (answer.verdict, answer.headline.count("shop/db")) == (Verdict.DATA_LOSS, mentions)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("volume", "loses_data"), [({"emptyDir": {}}, True), ({"nfs": NFS}, False)])
 def test_the_empty_dir_of_a_datastore_on_a_removed_node_has_a_block(volume, loses_data):
     mounts = [{"name": "data", "mountPath": "/var/lib/postgresql/data"}]

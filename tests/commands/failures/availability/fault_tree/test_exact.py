@@ -218,6 +218,7 @@ def test_the_approximate_importance_is_close_where_failures_are_rare():
         assert astuple(found[part]) == pytest.approx(astuple(exact), rel=1e-4, abs=0)
 
 
+@pytest.mark.slow
 def test_a_full_manager_gives_up_only_the_gate_that_does_not_fit(monkeypatch):
     system = replicas(40, 20)
     formula = system.formula

@@ -209,6 +209,7 @@ def test_longhorn_releases_its_pdb_in_a_real_snapshot():
     assert plan.done
 
 
+@pytest.mark.slow
 def test_a_title_with_two_subjects_says_what_each_does():
     objects = [builders.node("a"), builders.node("b", cpu="8")]
     for name in ("shop/api", "shop/web"):

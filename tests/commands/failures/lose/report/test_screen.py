@@ -102,6 +102,7 @@ def test_a_quorum_that_loses_a_member_and_holds_is_named(write):
     assert not any("keeps its quorum" in fact for fact in render(gxsim.lose(cluster, "node-2")).foot.checked)
 
 
+@pytest.mark.slow
 def test_pods_that_are_not_replaced_are_degraded_and_get_a_fix(write):
     cluster = node(0, "a", cpu="150m") + node(1, "a") + deployment("web", [0, 1])
     answer = render(gxsim.lose(write(cluster), "node-1"))
@@ -111,6 +112,7 @@ def test_pods_that_are_not_replaced_are_degraded_and_get_a_fix(write):
     assert options_of(answer.risks[0]) == ["node=node-0"]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("namespace", "is_shown"), [("shop", True), ("staging", False)])
 def test_pending_pods_without_a_block_keep_their_node_and_are_named_only_in_production(namespace, is_shown):
     objects, needs = [builders.node("a", cpu="8"), builders.node("b", cpu="2")], []
@@ -232,6 +234,7 @@ def test_a_failover_is_not_mentioned_beside_an_outage():
     assert any("redis-0 loses all data" in fact for fact in facts)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("command", [gxsim.lose, gxsim.drain])
 def test_verbose_output_adds_no_second_fix_to_a_block(tmp_path, command):
     nodes = [builders.node("a", cpu="4"), builders.node("b", cpu="8")]

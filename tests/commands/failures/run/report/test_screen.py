@@ -111,6 +111,7 @@ def test_scenarios_lists_every_name_on_one_screen():
     assert len(text.splitlines()) <= 60
 
 
+@pytest.mark.slow_variations
 def test_scenarios_gives_each_question_with_verbose():
     lines = CliRunner().invoke(app, ["scenarios", "-v"], env={"COLUMNS": "100"}).stdout.splitlines()
     assert {line.split()[0] for line in lines if line.startswith("gx/")} == set(scenario_names())
@@ -162,6 +163,7 @@ def test_a_pod_has_to_start_again_after_a_pod_failure(tmp_path, nodes):
     assert result.verdicts[0].observed == pytest.approx(900, abs=5)
 
 
+@pytest.mark.slow
 def test_a_pod_that_no_node_takes_gets_the_fix_of_check(tmp_path):
     tainted = builders.node("b", cpu="8", labels={"disk": "ssd"})
     tainted.setdefault("spec", {})["taints"] = [{"key": "gpu", "effect": "NoSchedule"}]

@@ -1,11 +1,14 @@
 """The report of ``gxsim graph``."""
 
+import pytest
+
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.commands.report.render import render
 from tests.support.answers import assert_fits_screen, assert_transcript, grid_rows, screen
 
 
+@pytest.mark.slow
 def test_a_long_graph_fits_the_screen_and_its_details_have_every_edge(request):
     result = gxsim.graph("gx")
     answer = render(result)

@@ -11,6 +11,7 @@ from tests.support.answers import assert_fits_screen, assert_transcript, grid_ro
 from tests.support.small_world import small_world
 
 
+@pytest.mark.slow
 def test_a_healthy_run_shows_latency_and_the_bottleneck(request, tmp_path):
     answer = render(gxsim.paths(small_world(tmp_path)))
     assert answer.verdict is Verdict.OK
@@ -35,6 +36,7 @@ def test_a_share_is_never_rounded_to_nothing_or_everything(failed, text):
     assert format_share(failed, 10_000) == text
 
 
+@pytest.mark.slow_variations
 def test_assumed_service_times_are_named_only_beside_configured_ones(tmp_path, monkeypatch):
     result = gxsim.paths(small_world(tmp_path))
     for steps, has_any, is_named in ((["shop/web"], True, True), (["shop/web"], False, False), ([], True, False)):

@@ -193,6 +193,7 @@ def test_only_undetected_failures_are_hatched(tmp_path: Path) -> None:
     assert {label.rpartition(", ")[2] for label, _, is_hatched in legends if is_hatched} == {"not yet detected"}
 
 
+@pytest.mark.slow
 def test_the_time_axis_keeps_only_the_first_marks(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(page_module, "MAX_MARKS", 2)
     run = run_of(tmp_path, *served("cart", "b"))
