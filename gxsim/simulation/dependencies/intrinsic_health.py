@@ -239,13 +239,17 @@ class IntrinsicHealth:
 
         Jobs and CronJobs always work.
         """
-        if workload.kind in BATCH_KINDS:
+        if workload.kind in BATCH_KINDS or (workload in self._steady_workloads and not self._has_full_disk):
             return WORKING
         pods = self.pods(workload)
-        times_s, _, step = self.serving_changes_for(pods)
-        if len(step) and not times_s.any() and not self._has_full_disk:
-            return WORKING
         return worst(self._pods_state(pods), self._write_state(pods))
+
+    @cached_property
+    def _steady_workloads(self) -> set[Vertex]:
+        """The workloads that serve from the start, and of which no pod starts or stops serving."""
+        times_s, pods, _ = self.serving_changes
+        workload_of = self.pod_workloads.__getitem__
+        return set(map(workload_of, pods.tolist())).difference(map(workload_of, pods[times_s > 0].tolist()))
 
     def uninjected_pods(self, sidecar: Vertex) -> list[int]:
         """Return the pods that lack *sidecar* because all its injectors were down when they were created."""

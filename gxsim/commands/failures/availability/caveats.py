@@ -20,6 +20,7 @@ from gxsim.kube.kubelet.node_local_data import data_directories, empty_dirs, req
 from gxsim.kube.state import PENDING, pod_workload_key
 from gxsim.kube.state.selection import pods_on_unknown_nodes
 from gxsim.kube.state.volume_nodes import disk_nodes
+from gxsim.kube.state.workloads import Jobs
 from gxsim.loader.objects.ingress_annotations import EXTERNAL_CALL_NAMES
 from gxsim.model.spec.dependencies import ALIVE, ANSWER
 from gxsim.simulation.dependencies.graph import ENTRY, EXTERNAL, GROUP, SERVICE, Vertex, service_vertex
@@ -203,6 +204,8 @@ def list_assumptions(single_failures: SingleFailures) -> Iterator[tuple[str, str
         yield "failure start", f"{start} into the run, once {listed(changed)} settled"
     if single_failures.start.case.scenario.faults:
         yield "faults of the Scenario", "not simulated"
+    if omitted := single_failures.state.records.read(Jobs).omitted:
+        yield f"short Jobs of {counted(len(omitted), 'CronJob')}", "not simulated, so they take no capacity"
     yield from GENERAL_ASSUMPTIONS.items()
     if single_failures.model.dns and single_failures.graph.vertices_by_kind(ENTRY):
         yield "DNS failover", "users reach another node after half the cache TTL"

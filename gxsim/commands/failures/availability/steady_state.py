@@ -6,14 +6,18 @@ from typing import NamedTuple
 import numpy as np
 
 from gxsim.analysis.base.runs.failures import BEGIN_S
-from gxsim.analysis.base.runs.runner import SimulationStart
+from gxsim.analysis.base.runs.runner import RunSpec, SimulationStart, simulate_failures
+from gxsim.analysis.base.runs.work_budget import SWEEP_WORK, WORK_PER_JOB
 from gxsim.analysis.failures.outage.failure_sweep import FailureSweep
 from gxsim.commands.failures.availability.timers import ClusterTimers
+from gxsim.kube.apiserver.cron import starts_per_day
 from gxsim.kube.state.selection import one_off_pods
+from gxsim.kube.state.workloads import Jobs
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.workloads import BATCH_KINDS
 
 MARGIN_S = 60.0  # between the last change of the baseline and a failure
+JOB_TRIAL_S = 3 * 3600.0  # an hourly CronJob has finished a Job and is due again
 
 
 class FailureFreeState(NamedTuple):
@@ -35,6 +39,7 @@ def find_steady_state(start: SimulationStart) -> FailureFreeState:
 
     The cluster has settled when its replicas stop changing. The search ends once all its timers have fired.
     """
+    start = _without_routine_jobs(start)
     sweep = FailureSweep(start, horizon_s=ClusterTimers(start).settled_s)
     changes_s = _last_changes_s(start, sweep.baseline)
     if not changes_s:
@@ -43,6 +48,21 @@ def find_steady_state(start: SimulationStart) -> FailureFreeState:
     at_s += -(round(start.case.began_unix_s) + at_s) % 60  # a whole minute, so that ``lose --at`` can name it
     settled = SimulationStart(start.case, start.seed, state=sweep.run((), at_s).timeline.state)
     return FailureFreeState(start, settled, at_s, tuple(sorted(changes_s)))
+
+
+def _without_routine_jobs(start: SimulationStart) -> SimulationStart:
+    """Stop the CronJobs that only take capacity for a moment, if their Jobs would cost more than the failures.
+
+    Each node gets a run of an hour or more. Both nodes and Jobs grow with the cluster, so their product is limited.
+    """
+    crons = (workload.cron for workload in start.case.cluster.workloads if workload.cron and not workload.cron.suspend)
+    hourly_jobs = sum(starts_per_day(cron.schedule) for cron in crons) / 24
+    if len(start.state.nodes) * hourly_jobs * WORK_PER_JOB <= SWEEP_WORK:
+        return start
+    [trial] = simulate_failures(start, specs=[RunSpec(faults=(), horizon_s=JOB_TRIAL_S, routine_jobs_until_s=0.0)])
+    state = start.state.copy()
+    state.records.get_or_create(Jobs).omitted |= trial.state.records.read(Jobs).omitted
+    return SimulationStart(start.case, start.seed, state=state)
 
 
 def _last_changes_s(start: SimulationStart, health: Health) -> dict[str, float]:
