@@ -77,6 +77,7 @@ from gxsim.util.sentences import join_sentences
 from gxsim.util.units import human_duration, listed
 
 EXACT, BOUNDS = "exact", "bounds"
+WITH_INFERRED = "with inferred dependencies: "  # opens the key of a gate in ``ClusterFaultTree.may_fail``
 MAX_CUT_SET_ORDER = 3  # maximum number of parts in a cut set
 MAX_CUT_SETS = 1000  # table rows per subject
 MAX_FIXES, MAX_SCENARIOS = 5, 10
@@ -431,11 +432,15 @@ class _SolvedSubjects:
     ):
         self.max_cut_sets = max_cut_sets
         self.structure, self.system, self.rates, self.options = structure, structure.system, rates, options
-        self.solutions = _solve_or_approximate(self.system)
+        # One call for both kinds of gates computes the states of each part only once.
+        inferred = {WITH_INFERRED + key: gate for key, gate in structure.may_fail.items()}
+        solved = _solve_or_approximate(replace(self.system, subjects=self.system.subjects | inferred))
+        self.solutions = {key: solved[key] for key in self.system.subjects if key in solved}
         self.exact = {key: solution for key, solution in self.solutions.items() if isinstance(solution, ExactSolution)}
-        inferred = _solve_or_approximate(replace(self.system, subjects=structure.may_fail))
         self.unavailability_with_inferred = {
-            key: _estimate_within_bounds(solution, seed).unavailability for key, solution in inferred.items()
+            key.removeprefix(WITH_INFERRED): _estimate_within_bounds(solved[key], seed).unavailability
+            for key in inferred
+            if key in solved
         }
         only_checks = len(self.solutions) == len(structure.subjects)
         precision, events = (PRECISION_TO_CHECK, EVENTS_TO_CHECK) if only_checks else (PRECISION, EVENTS)

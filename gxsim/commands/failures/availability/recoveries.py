@@ -3,7 +3,7 @@
 import math
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from statistics import median
 from typing import NamedTuple
 
@@ -16,7 +16,7 @@ from gxsim.commands.failures.availability.components import PartFailure
 from gxsim.commands.failures.availability.steady_state import FailureFreeState
 from gxsim.kube.state import PENDING, ClusterState, pod_workload_kind
 from gxsim.kube.state.lost_disks import LostDisks
-from gxsim.model.spec.fault import Fault
+from gxsim.model.spec.fault import Fault, FaultSelector
 from gxsim.simulation.dependencies.graph import Graph, Vertex
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.propagation import FAILS, WORKING, StateSeries
@@ -77,10 +77,8 @@ class RecoverySimulator:
 
     def simulate(self, failures: Sequence[PartFailure]) -> ObservedRecovery:
         """Simulate *failures* together and return the resulting downtime. They must all have the same duration."""
-        duration_s = failures[0].duration_s
-        return self.read(
-            self.run_faults([failure.fault for failure in failures], duration_s + failures[0].starts_s), duration_s
-        )
+        duration_s, faults = failures[0].duration_s, _merge_pod_faults([failure.fault for failure in failures])
+        return self.read(self.run_faults(faults, duration_s + failures[0].starts_s), duration_s)
 
     def read(self, health: Health, duration_s: float) -> ObservedRecovery:
         """Extract the downtime of replicas and vertices from a run whose faults lasted *duration_s*."""
@@ -130,6 +128,19 @@ class RecoverySimulator:
             node = int(self._pod_nodes[pod])
             if node != PENDING and not end.node_exists[node] and pod_workload_kind(end, pod) == "DaemonSet":
                 yield pod
+
+
+def _merge_pod_faults(faults: Sequence[Fault]) -> Sequence[Fault]:
+    """Combine the *faults* that name pods, and differ in nothing else. Each fault wakes all controllers twice."""
+    by_name = [fault for fault in faults if fault.selector.pods]
+    if not by_name:
+        return faults
+    pods = defaultdict[str, tuple[str, ...]](tuple)
+    for fault in by_name:
+        for namespace, names in fault.selector.pods.items():
+            pods[namespace] += names
+    merged = replace(by_name[0], selector=FaultSelector(pods=dict(pods)))
+    return [merged, *(fault for fault in faults if not fault.selector.pods)]
 
 
 def _pods_without_log(health: Health, before_s: float) -> set[int]:

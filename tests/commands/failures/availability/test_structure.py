@@ -26,6 +26,7 @@ from gxsim.commands.failures.availability.replay import scenario_for_cut_set
 from gxsim.commands.failures.availability.structure import ClusterFaultTree
 from gxsim.commands.failures.availability.subjects import AvailabilitySubject
 from gxsim.errors import ScenarioError
+from gxsim.kube.state.workloads import Jobs
 from gxsim.simulation.dependencies.graph import Vertex
 from gxsim.simulation.dependencies.single_points import SinglePoints
 from tests.support.cases.downtime import HOST, LOCAL, built, by_formula, by_simulation, need, parts_of, stateful
@@ -193,6 +194,26 @@ def test_shorter_runs_of_a_large_cluster_find_the_same_effects(tmp_path: Path, m
     small, large = structures
     assert large.failures[0].duration_s < small.failures[0].duration_s
     assert large.system.effects == small.system.effects
+
+
+def cron_job(name: str, backoff_limit: int) -> dict[str, object]:
+    pod = {"containers": [{"name": "c", "image": "c:1", "resources": {"requests": {"cpu": "100m"}}}]}
+    job = {"template": {"spec": pod | {"restartPolicy": "Never"}}, "backoffLimit": backoff_limit}
+    spec = {"schedule": "*/30 * * * *", "jobTemplate": {"spec": job}}
+    return {"apiVersion": "batch/v1", "kind": "CronJob", "metadata": {"name": name}, "spec": spec}
+
+
+@pytest.mark.slow
+def test_costly_routine_jobs_are_left_out_with_a_note(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
+    objects = [node("a"), node("b"), *app("web"), cron_job("routine", 6), cron_job("fragile", 0)]
+    affordable = built(tmp_path, objects)
+    monkeypatch.setattr("gxsim.commands.failures.availability.steady_state.SWEEP_WORK", 0)
+    costly = built(tmp_path, objects)
+    state = costly.steady.start.state
+    assert [state.owners[row].name for row in state.records.read(Jobs).omitted] == ["routine"]
+    assert not affordable.steady.start.state.records.read(Jobs).omitted
+    assert len(set(costly.notes) - set(affordable.notes)) == 1
+    assert costly.system.effects == affordable.system.effects
 
 
 @pytest.mark.slow

@@ -7,15 +7,14 @@ estimator), so the precision does not depend on how rare outages are.
 """
 
 import math
-from collections import defaultdict
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.commands.failures.availability.fault_tree.diagram import DecisionDiagram, DiagramLayer
-from gxsim.commands.failures.availability.fault_tree.histories import Floats
+from gxsim.commands.failures.availability.fault_tree.diagram import DecisionDiagram
+from gxsim.commands.failures.availability.fault_tree.histories import Flags, Floats
 from gxsim.commands.failures.availability.fault_tree.renewal import UNSEEN_EVENTS
 from gxsim.commands.failures.availability.fault_tree.system import TRUE
 
@@ -39,16 +38,17 @@ class UnionEstimator:
     """
 
     def __init__(self, diagrams: Sequence[DecisionDiagram]):
-        fatal = defaultdict[int, dict[int, float]](dict)  # fraction of time, by part and state
-        for diagram in (diagram for diagram in diagrams if diagram.is_monotone):
-            for layer, state in _fatal_states(diagram):
-                fatal[layer.part][state] = layer.states.shares.by_state[state]
-        self._single_part_share = -math.expm1(
-            math.fsum(math.log1p(-math.fsum(shares.values())) for shares in fatal.values())
-        )
         layers = {layer.part: layer for diagram in diagrams for layer in diagram.layers}
+        shares = {part: np.array([*layers[part].states.shares.by_state.values()]) for part in sorted(layers)}
+        is_fatal = {part: np.zeros(len(shares[part]), bool) for part in shares}
+        for diagram in (diagram for diagram in diagrams if diagram.is_monotone):
+            for part, mask in _mask_fatal_states(diagram):
+                is_fatal[part] |= mask
+        self._single_part_share = -math.expm1(
+            math.fsum(math.log1p(-math.fsum(shares[part][is_fatal[part]])) for part in shares)
+        )
         self._diagrams = diagrams
-        self._shares = {part: _conditional_shares(layers[part], fatal[part]) for part in sorted(layers)}
+        self._shares = {part: _conditional_shares(shares[part], is_fatal[part]) for part in shares}
         self._gate_shares = np.array([self._node_probabilities(diagram)[diagram.root] for diagram in diagrams])
         self.bounds = self._total_unavailability(0.0), self._total_unavailability(1.0)
 
@@ -86,7 +86,7 @@ class UnionEstimator:
     def _node_probabilities(self, diagram: DecisionDiagram) -> Floats:
         """Return the probability of reaching TRUE from each node of *diagram*, if no part causes an outage alone."""
         shares = (
-            np.bincount(_state_columns(layer), self._shares[layer.part], len(layer.columns)) for layer in diagram.layers
+            np.bincount(layer.state_columns, self._shares[layer.part], len(layer.columns)) for layer in diagram.layers
         )
         return diagram.node_probabilities([column_shares.astype(np.float64) for column_shares in shares])
 
@@ -102,7 +102,7 @@ class UnionEstimator:
         probabilities, nodes = self._node_probabilities(diagram), np.full(len(moments), diagram.root)
         for layer in diagram.layers:
             here = np.flatnonzero((nodes >= layer.nodes.start) & (nodes < layer.nodes.stop))
-            children = layer.children[nodes[here] - layer.nodes.start][:, _state_columns(layer)]
+            children = layer.children[nodes[here] - layer.nodes.start][:, layer.state_columns]
             sums = np.cumsum(probabilities[children] * self._shares[layer.part], axis=1)
             drawn = (sums > generator.random((len(here), 1)) * sums[:, -1:]).argmax(axis=1)
             states[layer.part][moments[here]], nodes[here] = drawn, children[np.arange(len(here)), drawn]
@@ -112,7 +112,7 @@ def _evaluate(diagram: DecisionDiagram, states: SampledStates, moment_count: int
     """Return whether *diagram* is true at each of *moment_count* moments, given the sampled part *states*."""
     nodes, following = np.full(moment_count, diagram.root), np.arange(diagram.size)
     for layer in diagram.layers:  # a part is in the same state at nearly every moment
-        columns, part_states = _state_columns(layer), states[layer.part]
+        columns, part_states = layer.state_columns, states[layer.part]
         others = np.flatnonzero(part_states != part_states[0])
         others = others[(nodes[others] >= layer.nodes.start) & (nodes[others] < layer.nodes.stop)]
         nodes[others] = layer.children[nodes[others] - layer.nodes.start, columns[part_states[others]]]
@@ -121,25 +121,18 @@ def _evaluate(diagram: DecisionDiagram, states: SampledStates, moment_count: int
     return nodes == TRUE
 
 
-def _state_columns(layer: DiagramLayer) -> NDArray[np.int64]:
-    """Return the column of ``layer.children`` for each state of its part, in the order of ``shares.by_state``."""
-    return np.array([layer.column_for(state) for state in layer.states.shares.by_state])
-
-
-def _fatal_states(diagram: DecisionDiagram) -> Iterator[tuple[DiagramLayer, int]]:
-    """Yield each (layer, state) that makes *diagram* true while all other parts are up."""
+def _mask_fatal_states(diagram: DecisionDiagram) -> Iterator[tuple[int, Flags]]:
+    """Yield parts, each with a mask of its states that make *diagram* true while all other parts are up."""
     is_down = diagram.node_probabilities([np.eye(len(layer.columns))[0] for layer in diagram.layers]) > 0
     node = diagram.root
     for layer in diagram.layers:
         if layer.nodes.start <= node < layer.nodes.stop:
             children = layer.children[node - layer.nodes.start]
-            states = layer.states.shares.by_state
-            yield from ((layer, state) for state in states if is_down[children[layer.column_for(state)]])
+            yield layer.part, is_down[children][layer.state_columns]
             node = children[0]
 
 
-def _conditional_shares(layer: DiagramLayer, excluded: Collection[int]) -> Floats:
-    """Return the probability of each state of the layer's part, given that it is in none of the *excluded* states."""
-    share_by_state = layer.states.shares.by_state
-    shares = np.array([0.0 if state in excluded else max(share, 0.0) for state, share in share_by_state.items()])
-    return shares / shares.sum()
+def _conditional_shares(shares: Floats, is_excluded: Flags) -> Floats:
+    """Return the probability of each state of a part, given that it is in none of the excluded ones."""
+    remaining = np.where(is_excluded, 0.0, shares.clip(min=0.0))
+    return remaining / float(remaining.sum())

@@ -52,9 +52,16 @@ class DiagramLayer:
         return np.bincount(columns, list(shares.by_state.values()), len(self.columns)).astype(np.float64)
 
     @cached_property
+    def state_columns(self) -> NDArray[np.unsignedinteger]:
+        """The column of each state of ``states.shares``, in the smallest type, because a zone has many states."""
+        columns = [self.column_for(state) for state in self.states.shares.by_state]
+        return np.array(columns, np.min_scalar_type(len(self.columns)))
+
+    @cached_property
     def probabilities(self) -> NDArray[np.float64]:
         """The probability of following each column of ``children``."""
-        return self.sum_by_column(self.states.shares)
+        shares = list(self.states.shares.by_state.values())
+        return np.bincount(self.state_columns, shares, len(self.columns)).astype(np.float64)
 
 
 @dataclass(frozen=True)
@@ -225,7 +232,7 @@ def _children(binary: BinaryDiagram, nodes: NDArray[np.int64], *, levels: range,
 def given_order(system: FaultTree, roots: Sequence[int]) -> list[int]:
     """Return the parts that the gates *roots* depend on, in the order of ``system.order``."""
     parts = {system.effects[event].part for event in system.formula.events_below(roots)}
-    return [part for part in system.order if part in parts]
+    return sorted(parts, key=system.positions.__getitem__)
 
 
 def depth_first_order(system: FaultTree, roots: Sequence[int]) -> list[int]:

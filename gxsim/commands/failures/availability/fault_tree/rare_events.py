@@ -1,11 +1,10 @@
 """Approximate cut sets and importance for a subject that is too large to solve, but is an OR of smaller gates."""
 
 from collections import defaultdict
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
+from functools import cached_property
 from itertools import combinations
-
-from msgspec import Struct
 
 from gxsim.commands.failures.availability.fault_tree.bounds import UnionEstimator
 from gxsim.commands.failures.availability.fault_tree.cut_sets import CutSets, Members
@@ -13,22 +12,53 @@ from gxsim.commands.failures.availability.fault_tree.exact import ExactSolution,
 from gxsim.commands.failures.availability.fault_tree.system import FaultTree
 
 
-class RareEventApproximation(Struct, frozen=True):
-    """The minimal cut sets of a subject, and the results if no two of them ever overlap in time.
+class RareEventApproximation:
+    """The minimal cut sets of an OR of the solved *terms*, and the results if no two sets ever overlap in time.
 
-    The sets are exact. Each gets the highest unavailability that it has for any of the smaller gates, which is too low
-    if these gates are down at different times after the failure. *unavailability* is the sum over the sets. The true
-    value is guaranteed to lie within ``bounds``, and *any_of* estimates it.
+    The sets are exact. Each gets the highest unavailability that it has for any of the terms, which is too low if these
+    are down at different times after the failure. The true unavailability is guaranteed to lie within ``bounds``, and
+    ``any_of`` estimates it. Neither needs the cut sets, which are therefore found only on first access.
     """
 
-    unavailability: float
-    cut_sets: CutSets
-    importance: Mapping[int, PartImportance]
-    any_of: UnionEstimator
+    def __init__(self, terms: Sequence[ExactSolution]):
+        self._terms = terms
+        self.any_of = UnionEstimator([term.diagram for term in terms])
 
     @property
     def bounds(self) -> tuple[float, float]:
         return self.any_of.bounds
+
+    @cached_property
+    def unavailability(self) -> float:
+        """The sum over the cut sets."""
+        return sum(self.cut_sets.unavailability.values())
+
+    @cached_property
+    def cut_sets(self) -> CutSets:
+        shares = {parts: term.cut_sets.unavailability[parts] for parts, term in self._worst_terms.items()}
+        return CutSets(shares, self._order)
+
+    @cached_property
+    def importance(self) -> Mapping[int, PartImportance]:
+        gains, gains_if_faster = defaultdict[int, float](float), defaultdict[int, float](float)
+        for parts, term in self._worst_terms.items():
+            share = self.cut_sets.unavailability[parts]
+            for part in (part for part in parts if share and term.importance[part].gain):
+                gains[part] += share
+                gains_if_faster[part] += share * term.importance[part].gain_if_faster / term.importance[part].gain
+        out = {layer.part: layer.states.shares.out for term in self._terms for layer in term.diagram.layers}
+        return {
+            part: PartImportance(min(gain / out[part], 1.0), gain / self.unavailability, gain, gains_if_faster[part])
+            for part, gain in sorted(gains.items())
+        }
+
+    @cached_property
+    def _order(self) -> int:
+        return min(term.cut_sets.order for term in self._terms)
+
+    @cached_property
+    def _worst_terms(self) -> dict[Members, ExactSolution]:
+        return _find_worst_terms(self._terms, self._order)
 
 
 def approximate(
@@ -41,26 +71,7 @@ def approximate(
     gates. It is updated in place.
     """
     terms = _solve_or_terms(system, system.subjects[subject], order=order, solved={} if solved is None else solved)
-    if not terms:
-        return None
-    order = min(term.cut_sets.order for term in terms)
-    worst_term = _worst_terms(terms, order)
-    shares = {parts: term.cut_sets.unavailability[parts] for parts, term in worst_term.items()}
-    total = sum(shares.values())
-    gains: dict[int, float] = defaultdict(float)
-    gains_if_faster: dict[int, float] = defaultdict(float)
-    for parts, term in worst_term.items():
-        for part in (part for part in parts if shares[parts] and term.importance[part].gain):
-            gains[part] += shares[parts]
-            gains_if_faster[part] += shares[parts] * term.importance[part].gain_if_faster / term.importance[part].gain
-    out = {layer.part: layer.states.shares.out for term in terms for layer in term.diagram.layers}
-    importance = {
-        part: PartImportance(min(gain / out[part], 1.0), gain / total, gain, gains_if_faster[part])
-        for part, gain in sorted(gains.items())
-    }
-    return RareEventApproximation(
-        total, CutSets(shares, order), importance, UnionEstimator([term.diagram for term in terms])
-    )
+    return RareEventApproximation(terms) if terms else None
 
 
 def _solve_or_terms(
@@ -84,7 +95,7 @@ def _solve_or_terms(
     return list(terms.values())
 
 
-def _worst_terms(terms: list[ExactSolution], order: int) -> dict[Members, ExactSolution]:
+def _find_worst_terms(terms: Sequence[ExactSolution], order: int) -> dict[Members, ExactSolution]:
     """Map each minimal cut set of up to *order* parts to the one of *terms* in which it causes most downtime.
 
     *terms* are the solved inputs of an OR gate. A cut set that contains a smaller one of any term is dropped.

@@ -11,6 +11,7 @@ from dataclasses import dataclass
 import numpy as np
 
 from gxsim.commands.failures.availability.fault_tree.histories import (
+    MAX_MATRIX_CELLS,
     YEAR_S,
     FailureHistory,
     Flags,
@@ -119,12 +120,14 @@ def _harmless_alone(subject: SubjectTree) -> Flags:
     counts = np.diff(subject.first_effect)
     tested = np.flatnonzero(counts <= MAX_EFFECTS_TESTED)
     columns = np.append(0, np.cumsum(1 << counts[tested]))
+    harmless = np.zeros(len(subject.parts), dtype=np.bool_)
+    if len(subject.effects) * columns[-1] > MAX_MATRIX_CELLS:  # the mask only saves time
+        return harmless
     events = np.zeros((len(subject.effects), columns[-1]), dtype=np.bool_)
     for part, column in zip(tested, columns, strict=False):
         first, count = subject.first_effect[part], counts[part]
         sets = np.arange(1 << count) >> np.arange(count)[:, None] & 1
         events[first : first + count, column : column + (1 << count)] = sets
-    harmless = np.zeros(len(subject.parts), dtype=np.bool_)
     harmless[tested] = np.diff(np.append(0, np.cumsum(subject.is_down(events)))[columns]) == 0
     return harmless
 

@@ -3,7 +3,7 @@
 import math
 from collections.abc import Callable, Container, Iterable, Sequence
 from dataclasses import dataclass
-from functools import reduce
+from functools import cached_property, reduce
 from operator import and_, or_
 from typing import Literal, NamedTuple
 
@@ -198,3 +198,8 @@ class FaultTree:
     formula: Formula
     subjects: dict[str, int]
     order: Sequence[int] = ()
+
+    @cached_property
+    def positions(self) -> dict[int, int]:
+        """The position of each part in ``order``."""
+        return {part: position for position, part in enumerate(self.order)}
