@@ -254,19 +254,24 @@ class RemovalSearch:
                 yield from removals
 
     def _remove_batch(self, nodes: Sequence[int], max_saved: float) -> list[tuple[int, ClusterState]]:
-        """Remove *nodes* with one check of the failures at the end. If that fails, check them after each node."""
+        """Remove *nodes* with one check of the whole cluster at the end. If that fails, check after each node."""
         count, shortage, blocker = len(self._removed), self.shortage, self.blocker
         if len(nodes) > 1:
-            removals = list(self._remove_each(nodes, max_saved, FailureTolerance()))
-            if not (removals and self._find_shortage(removals[-1][1], self.survive)):
+            removals = list(self._remove_each(nodes, max_saved, is_provisional=True))
+            if not removals:
+                return removals
+            before, (_, after) = self._states[count], removals[-1]
+            if not (self._find_shortage(after, self.survive) or self._describe_stuck_pod(before, after)):
                 return removals
             del self._removed[count:], self._revisions[count + 1 :]
             self.shortage, self.blocker = shortage, blocker
-        return list(self._remove_each(nodes, max_saved, self.survive))
+        return list(self._remove_each(nodes, max_saved))
 
     def _remove_each(
-        self, nodes: Sequence[int], max_saved: float, survive: FailureTolerance
+        self, nodes: Sequence[int], max_saved: float, *, is_provisional: bool = False
     ) -> Iterator[tuple[int, ClusterState]]:
+        """Yield the removals that succeed. Provisional ones skip the checks of the whole cluster."""
+        survive = FailureTolerance() if is_provisional else self.survive
         state, costs, removed, profile = self._states[len(self._removed)], self.costs, self._removed, self.case.profile
         for node in nodes:
             if self.saved + costs[node] > max_saved * COST_ROUNDING or not can_be_emptied(state, node):
@@ -289,8 +294,7 @@ class RemovalSearch:
             cpu_shortage = next(find_cpu_shortages(state, after, self.case.model, changed), "")
             if (
                 blocker := cpu_shortage
-                or _describe_new_attach_error(state, after)
-                or self._describe_idle_workload(after)
+                or ("" if is_provisional else self._describe_stuck_pod(state, after))
                 or self._try_removal(state.nodes[node].name)
             ):
                 self.blocker = blocker
@@ -313,6 +317,10 @@ class RemovalSearch:
         if shortage and shortage.lost and not self._revisions:
             self._tight_failures[shortage.nodes, shortage.zone] = None
         return shortage
+
+    def _describe_stuck_pod(self, before: ClusterState, after: ClusterState) -> str:
+        """Describe a moved or future pod that cannot start *after* the removals since *before*, or return ""."""
+        return _describe_new_attach_error(before, after) or self._describe_idle_workload(after)
 
     def _describe_idle_workload(self, state: ClusterState) -> str:
         """Describe a CronJob or other idle workload whose next pod fits today but not in *state*, or return ""."""

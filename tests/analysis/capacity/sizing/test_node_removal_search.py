@@ -40,6 +40,18 @@ def test_a_node_that_a_failure_needs_does_not_end_a_long_search(monkeypatch):
     assert [node for node, _ in search.remove_nodes([spare, small], math.inf)] == [small]
 
 
+@pytest.mark.parametrize(("cpu", "removed"), [("6", ["small"]), ("1", ["large", "small"])])
+def test_a_long_search_keeps_the_node_that_an_idle_workload_needs(monkeypatch, cpu, removed):
+    monkeypatch.setattr(node_removal_search, "MAX_CHECKPOINTS", 1)
+    nodes = [b.node("large", cpu="8"), b.node("small", cpu="2"), b.node("kept", cpu="4")]
+    case = gxsim.load([*b.snapshot(*nodes), b.deployment("shop/idle", replicas=0, cpu=cpu)])
+    state = place_case(case).state
+    guard, costs = RemovalGuard(state, NO_RESERVES), np.array([node.allocatable["cpu"] for node in state.nodes], float)
+    search = RemovalSearch(case, state, costs, FailureTolerance(), (), guard=guard)
+    removals = search.remove_nodes([state.node_index["large"], state.node_index["small"]], math.inf)
+    assert [state.nodes[node].name for node, _ in removals] == removed
+
+
 @pytest.mark.parametrize(("filler_cpu", "removed"), [("3", ["cheap"]), ("500m", ["cheap", "dear"])])
 def test_a_node_that_some_order_needs_does_not_keep_those_of_other_pools(monkeypatch, filler_cpu, removed):
     monkeypatch.setattr(node_removal_search, "DRAIN_WORK", 0)
