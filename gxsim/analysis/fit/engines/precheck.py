@@ -50,7 +50,10 @@ class ReschedulePrecheck:
             return False
         free = state.allocatable - (state.requested if requested is None else requested)
         for pod in samples:
-            spare = free[self._framework.feasible(pod) & is_usable] - state.template_requests[state.pod_template[pod]]
+            is_host = self._framework.feasible(pod) & is_usable
+            if requested is None and np.count_nonzero(is_host) >= len(pods):  # the usual case in a large cluster
+                continue
+            spare = free[is_host] - state.template_requests[state.pod_template[pod]]
             if self._can_be_shut_out(pod, [other for other in pods if other != pod], spare):
                 return False
         return True

@@ -115,9 +115,9 @@ def touches_of_node_failures(state: ClusterState, namespace: str = "") -> Iterat
     """Yield what an answer does that lets each node of *state* fail in turn."""
     pods = state.bound_pods()
     stopped = workload_refs(state, pods.tolist())
-    concentrated = set()
+    bound, concentrated = set(pods.tolist()), set()
     for ref, members in _clustered_pods(state, stopped).items():
-        nodes = state.pod_node[np.intersect1d(members, pods)]
+        nodes = state.pod_node[list(bound.intersection(members))]
         if 2 * np.bincount(nodes).max() >= len(nodes):
             concentrated.add(ref)
     yield from _capacity_touches(state)
