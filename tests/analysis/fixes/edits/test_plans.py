@@ -132,6 +132,7 @@ def test_a_plan_is_no_input():
         gxsim.load([SHOP, "plan/plan.yaml"])
 
 
+@pytest.mark.slow
 def test_availability_gives_the_downtime_that_the_plan_saves(shop):
     write_plan({"changes": [{"with": "remedy=cloudnative-pg:shop/postgres"}]}, SECOND_CART)
     before, after = gxsim.availability(shop), gxsim.availability(shop, apply="plan")

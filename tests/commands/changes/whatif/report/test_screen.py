@@ -149,7 +149,7 @@ def test_a_lost_quorum_stands_for_its_members(gx_without_a_node):
     assert {name for name in names if name.startswith("orderer")} == {"orderers"}
 
 
-@pytest.mark.slow_variations
+@pytest.mark.slow
 @pytest.mark.parametrize(("cpu", "is_preempted"), [("3", True), ("1", False)])
 def test_an_outage_by_preemption_names_the_preemptor(tmp_path, cpu, is_preempted):
     high = {"priorityClassName": "high", "priority": 100}
