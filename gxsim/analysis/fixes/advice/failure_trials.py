@@ -227,7 +227,7 @@ class FailureTrials:
             return TrialReply({}, measured=self.measure(changed))
         outcome = self.event.repeat(changed.start)
         reply, measured = _as_reply(outcome), dict[Measure, float | None]()
-        for measure, watch in self._list_watches(changed):
+        for measure, watch in self._list_watches(changed, changed.sweep):
             values = [reply.read(measure), _read(outcome.impacts, watch, measure)]
             if elsewhere := self._find_other_place(changed, watch):
                 move = self.event.move
@@ -243,7 +243,7 @@ class FailureTrials:
         leading = {finding.measures[0] for finding in changed.findings}
         runs: dict[FailureSweep, set[Failure]] = {sweep: set(sweep.simulated)}
         repeated: list[tuple[Measure, _Watch, FailureSweep, list[Failure]]] = []
-        for measure, watch in sorted(self._list_watches(changed), key=lambda item: item[0] not in leading):
+        for measure, watch in sorted(self._list_watches(changed, sweep), key=lambda item: item[0] not in leading):
             down = _list_down(sweep, watch)
             if watch.is_drained:
                 measured[measure] = _read(drain_all(), watch, measure)
@@ -266,12 +266,26 @@ class FailureTrials:
         tracked = (measure for finding in changed.findings for measure in finding.measures if measure in self._readers)
         return measured | {measure: self._readers[measure](sweep) for measure in tracked}
 
-    def _list_watches(self, changed: ChangedCluster) -> Iterable[tuple[Measure, _Watch]]:
-        """Yield the measures to read in *changed*. A migration is measured on its new store as well."""
+    def measure_new_stores(self, changed: ChangedCluster, sweep: FailureSweep) -> dict[Measure, float | None]:
+        """Return the measures of the migrations in *changed*, after the worst failure of a node of each new store.
+
+        A command that judges all failures of *sweep* again needs these, because it would miss a store with a new name.
+        """
+        measured = dict[Measure, float | None]()
+        for measure, watch in self._list_watches(changed, sweep):
+            if watch.bystanders and watch.failures:
+                hosts = sorted(_find_hosts(sweep.start, watch.placed))
+                damages = [sweep.evaluate(fail_nodes(sweep.start.state, [node])) for node in hosts]
+                values = [_read(damage.impacts, watch, measure) for damage in damages]
+                measured[measure] = _find_worst(values) if values else None
+        return measured
+
+    def _list_watches(self, changed: ChangedCluster, sweep: FailureSweep) -> Iterable[tuple[Measure, _Watch]]:
+        """Yield the measures to read in the *sweep* of *changed*. A migration is measured on its new store as well."""
         for finding in changed.findings:
             tried = [item for item in finding.candidates if item.changes and set(item.changes) <= set(changed.changes)]
             replaced = {key for item in tried if item.effort is Effort.MIGRATION for key in item.workloads}
-            new = self._list_new_objects(changed, replaced) if replaced else set()
+            new = self._list_new_objects(sweep, replaced) if replaced else set()
             moves_pods = any(item.workloads for item in tried)
             for measure in filter(self._watches.__contains__, finding.measures):
                 watch = self._watches[measure]
@@ -281,10 +295,10 @@ class FailureTrials:
                     watch = watch._replace(victims=victims, roots=roots, placed=placed, bystanders=others)
                 yield measure, watch._replace(failures=watch.failures[:1]) if moves_pods else watch
 
-    def _list_new_objects(self, changed: ChangedCluster, workloads: set[str]) -> set[str]:
-        """Name the Services and quorums of *workloads* that only *changed* has."""
-        applications = Applications(changed.sweep.classifier)
-        new = changed.sweep.classifier.graph.vertices.keys() - self.sweep.classifier.graph.vertices.keys()
+    def _list_new_objects(self, sweep: FailureSweep, workloads: set[str]) -> set[str]:
+        """Name the Services and quorums of *workloads* that only the changed cluster of *sweep* has."""
+        applications = Applications(sweep.classifier)
+        new = sweep.classifier.graph.vertices.keys() - self.sweep.classifier.graph.vertices.keys()
         return {
             vertex.key
             for vertex in new

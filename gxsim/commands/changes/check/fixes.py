@@ -157,7 +157,10 @@ class _CheckFixes:
             damages = again.failing.node_damages.values()
             failures = assess_failures(again.acceptance.judge, damages, findings, run.namespace)
             tables = tables_by_name(root_causes_table(failures.root_causes))
-            return self._reply(findings, tables, _find_untimed(measures, tables))
+            measured = _find_untimed(measures, tables)
+            if any(map(_is_of_cause, measures)):
+                measured |= self._failure_trials.measure_new_stores(changed, again.failing.sweep)
+            return self._reply(findings, tables, measured)
         selections = (dict(measure.where) for measure in measures if measure.table == FINDINGS.name)
         names = {(selection["rule"], selection["object"]) for selection in selections}
         measured = self._failure_trials.measure(changed) if any(map(_is_of_cause, measures)) else {}

@@ -3,14 +3,16 @@
 from math import inf
 
 import pytest
+import yaml
 
 import gxsim
-from gxsim.analysis.base.fix_table import Measure, MeasuredFinding
+from gxsim.analysis.base.fix_table import Effort, Measure, MeasuredFinding, list_fixes
 from gxsim.analysis.fixes.advice.candidate import TrialFinding
 from gxsim.analysis.fixes.advice.fix_sentences import describe_gains
 from gxsim.commands.changes.review.findings import ERROR, WARNING, Finding
 from gxsim.commands.changes.review.fixes import describe_partial_gains, measure_finding
 from tests.support import builders as k8s
+from tests.support.paths import ROOT
 
 NODES = k8s.snapshot(k8s.node("a", cpu="4", ready=True), k8s.node("b", cpu="2", ready=True))
 
@@ -75,3 +77,13 @@ def test_a_stalled_rollout_gets_its_own_fix_although_spare_nodes_would_end_it():
     fixes = gxsim.check([*NODES, *edge, *k8s.running(relay, ["edge"])]).fixes.rows()
     [fix] = (row for row in fixes if "rule=strategy" in row["where"])
     assert (fix["label"], "Recreate" in fix["options"]) == ("Fix", True)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("has_nodes", [True, False])
+def test_a_migration_is_measured_by_the_failover_of_its_new_store(has_nodes):
+    documents = yaml.safe_load_all((ROOT / "docs" / "example" / "shop.yaml").read_text())
+    objects = [item for item in documents if item and (has_nodes or item["kind"] not in ("Node", "PersistentVolume"))]
+    fixes = list_fixes(gxsim.check(objects).fixes)
+    [migration] = [fix for fix in fixes if fix.effort is Effort.MIGRATION]
+    assert [finding.after for finding in migration.findings] == [pytest.approx(65, abs=10)]
