@@ -69,6 +69,7 @@ from gxsim.kube.state import ClusterState, pod_workload_key
 from gxsim.kube.state.usage import find_worst_overuse
 from gxsim.loader.case import Case
 from gxsim.loader.node_pools.membership import find_pools
+from gxsim.loader.nodes.machine_types import machine_type_of
 from gxsim.loader.nodes.node_shape import DEFAULTS, split_shape
 from gxsim.loader.nodes.prices import Price, assume_common_currency, checked_price, monthly_cost
 from gxsim.model.base.notes import ASSUMED, LEFT_OUT, UNKNOWN, NoGap, Note, NoteCode
@@ -885,7 +886,12 @@ def _node_costs(nodes: Sequence[Node], notes: list[Note]) -> tuple[Floats, list[
     costs, prices = price_nodes(nodes)
     given = [*map(checked_price, nodes)]
     if any(given) and not prices:
+        subject = "prices"
         why = "they are all 0" if monthly_cost(given) is not None else "they are in several currencies"
-        reason = f"{why if all(given) else 'some shapes have none'}, so the node count is minimised"
-        notes.append(Note(category=UNKNOWN, subject="prices", reason=reason, first=True, no_gap=NoGap.NOT_ASKED))
+        if unpriced := [node for node, price in zip(nodes, given, strict=True) if not price]:
+            types = sorted({machine_type_of(node.labels) for node in unpriced})
+            subject = f"the price of {listed(types, 2) if all(types) else 'some nodes'}"
+            why = "costs cannot be compared"
+        reason = f"{why}, so the node count is minimised"
+        notes.append(Note(category=UNKNOWN, subject=subject, reason=reason, first=True, no_gap=NoGap.NOT_ASKED))
     return costs, prices

@@ -1,6 +1,7 @@
 """The removal of nodes is a Fix only if its verification leaves no doubt."""
 
 from dataclasses import replace
+from functools import partial
 
 import pytest
 
@@ -12,8 +13,10 @@ from gxsim.analysis.capacity.sizing.verification import CheckDoubt, SavingViolat
 from gxsim.analysis.failures.outage.effects import Effect
 from gxsim.analysis.failures.outage.impact import Impact
 from gxsim.commands.capacity.size.fixes import _advise_on_removal
+from gxsim.model.base.notes import UNKNOWN
 from gxsim.model.base.object_ref import ObjectRef
 from tests.support import builders as b
+from tests.support.paths import TESTS
 
 OUTAGE = SavingViolation(Situation.NODE, Impact(ObjectRef("Deployment", "shop", "web"), Effect.DOWN))
 
@@ -39,3 +42,20 @@ def test_a_removal_in_doubt_is_left_to_the_user(saving):
         replace(verified, checks=[last._replace(doubt=CheckDoubt.USAGE_GAPS)]),
     ):
         assert _advise_on_removal(replace(saving, verification=verification)).label is Label.TO_DO
+
+
+@pytest.mark.slow
+def test_variables_do_not_keep_a_fix_from_being_tried():
+    stored = TESTS / "released" / "documents" / "stored" / "0.7.0"
+    ask = partial(gxsim.size, [stored / "shop.yaml", stored / "model.yaml"], load="4x", survive="node")
+    fixes = ask(variables={"TAG": "1"}).fixes
+    assert Label.FIX in fixes.columns["label"]
+    assert fixes.columns["label"] == ask().fixes.columns["label"]
+
+
+@pytest.mark.parametrize(("annotations", "subjects"), [({}, ["the price of odd-8"]), ({"gxsim/price": "0.3USD"}, [])])
+def test_only_the_machine_type_without_a_price_is_called_unknown(annotations, subjects):
+    priced = b.with_metadata(b.node("a", cpu="4"), annotations={"gxsim/price": "0.1USD"})
+    other = b.node("b", cpu="8", labels={"node.kubernetes.io/instance-type": "odd-8"})
+    result = gxsim.size([priced, b.with_metadata(other, annotations=annotations), b.deployment("shop/web", 1, cpu="1")])
+    assert [note.subject for note in result.notes if note.category == UNKNOWN and "price" in note.subject] == subjects
