@@ -1,7 +1,7 @@
 """The table ``pending_pods`` of ``headroom`` and ``size``: the pods that lack a node, now or after a node failure."""
 
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Annotated, NamedTuple
 
@@ -76,6 +76,29 @@ def find_pending_after(state: ClusterState, profile: SchedulerProfile, failed_no
     lost = " and ".join(state.nodes[node].name for node in failed_nodes)
     pods = [decision.pod for decision in list_unplaced_pods(after)]
     return PendingPods(after.state, profile, pods, lost, nodes=failed_nodes)
+
+
+def find_other_helped_pods(
+    state: ClusterState, proposal: Proposal, worst: PendingPods, unplaced: Mapping[Nodes, Counter[str]]
+) -> PendingPods | None:
+    """Return the pods that *proposal* helps in their worst failure, if it helps none of those of the *worst* failure.
+
+    *unplaced* counts the Pending pods of each failure by workload. Only new nodes are told apart from decisions.
+    """
+    if not proposal.workloads.isdisjoint(PendingCounts.of(worst).by_workload):
+        return None
+    decided = {step.name for step in proposal.steps if step.is_decision}
+    if decided and not all(step.like or step.is_decision for step in proposal.steps):
+        return None
+    helped = Counter[Nodes]()
+    for failed_nodes, counts in unplaced.items():
+        if decided.isdisjoint(counts):
+            helped[failed_nodes] = sum(counts[workload] for workload in proposal.workloads)
+    if not helped.total():
+        return None
+    pending = find_pending_after(state, worst.profile, helped.most_common(1)[0][0])
+    pods = [pod for pod in pending.pods if name_workload(pending.state, pod) in proposal.workloads]
+    return pending._replace(pods=pods) if pods else None
 
 
 def propose_for_pending(unblocker: Unblocker, waiting: Sequence[int], worst_failure: Nodes) -> Proposal | None:

@@ -89,6 +89,8 @@ def _try_fixes(result: Headroom, question: HeadroomQuestion) -> list[Fix]:
         of_pods = list_pending_findings(
             proposal, result.pending_pods, state, is_for_now=is_for_now, may_grow=result.may_grow
         )
+    if result.helped_instead:  # A decision has no measure. It belongs to the pods that no node helps.
+        of_pods = [item if item.measures else replace(item, subjects=(HeadroomConcern.UNHELPED,)) for item in of_pods]
     others, budget = list(list_findings(result, question)), choose_budget(state)
     trial = Question(question.case, _read_reply(result), lambda changed: _ask_again(result, question, changed))
     is_independent = adds_only_nodes(of_pods) and not (result.lacks_capacity or question.buys)
@@ -210,9 +212,11 @@ def _advise_on_control_plane(result: Headroom) -> Iterator[Fix]:
 def _advise_on_counts(result: Headroom) -> Iterator[Fix]:
     """Yield the advice on the pod counts that gxsim does not try."""
     fits, options = result.main_fits, result.size_options
-    if result.stranded and not result.pending_fix:
+    steps = result.pending_fix.steps if result.pending_fix else ()
+    if result.stranded and (not steps or (result.helped_instead and not any(step.is_decision for step in steps))):
         command = gxsim_command("size", Option("--survive", "node"), *options)
-        yield _to_do(Concern.NODE_FAILURE, "Find the nodes to add, unless the pods may wait.", command)
+        concern = HeadroomConcern.UNHELPED if result.helped_instead else Concern.NODE_FAILURE
+        yield _to_do(concern, "Find the nodes to add, unless the pods may wait.", command)
     if fits.fatal_failure and not fits.control_plane_fix:
         text = "Keep the admission webhook up in a node failure. The command below tries fixes for it."
         yield _to_do(HeadroomConcern.FATAL_FAILURE, text, gxsim_command("survive", Option("--advise")))

@@ -40,6 +40,7 @@ from gxsim.analysis.capacity.node_selection import selects_missing_label, withou
 from gxsim.analysis.capacity.peak import find_preempted_at_maxima, scale_to_peak
 from gxsim.analysis.capacity.pending_pods import (
     PendingCounts,
+    find_other_helped_pods,
     find_pending_after,
     list_pending_pods,
     name_workload,
@@ -529,6 +530,10 @@ def compute_headroom(
     unblocker = Unblocker(state, model, profile, sizer=sizer, awaits_repair=False, name_workload=name_workload)
     n_minus_1 = worst.get((REQUESTS.name, "n-1"), WorstCase())
     pending_fix = propose_for_pending(unblocker, waiting, n_minus_1.stranding_nodes)
+    stranded = find_pending_after(state, profile, n_minus_1.stranding_nodes) if n_minus_1.unplaced else None
+    helped = None
+    if stranded and pending_fix and not waiting:
+        helped = find_other_helped_pods(state, pending_fix, stranded, n_minus_1.unplaced)
     pending = PendingPods(state, profile, list_pending_pods(state))
     stuck = [pod for pod in pending.pods if pod not in waiting and is_in_namespace(state.pod_key(pod), namespace)]
     unplaced = (PendingCounts(state.nodes[node].name, counts) for (node,), counts in n_minus_1.unplaced.items())
@@ -565,7 +570,8 @@ def compute_headroom(
         pending_pods=tabulate_pending([PendingCounts.of(pending), *unplaced]),
         waiting=pending._replace(pods=waiting) if waiting else None,
         stuck=pending._replace(pods=stuck) if stuck else None,
-        stranded=find_pending_after(state, profile, n_minus_1.stranding_nodes) if n_minus_1.unplaced else None,
+        stranded=stranded,
+        helped_instead=helped,
         full_nodes=tuple(find_full_nodes(state, model)),
         pods_without_requests=int(np.count_nonzero(~requests.any(axis=1))),
         requested=find_requested_share(meter, candidates),

@@ -121,6 +121,7 @@ class HeadroomConcern(StrEnum):
 
     CAPACITY = "capacity"
     FATAL_FAILURE = "fatal failure"
+    UNHELPED = "other Pending pods"  # those of the worst failure, if the fix for node failures helps none of them
     BROKEN_CONTROL_PLANE = "broken control plane"
     QUOTA = "quota"
     CAPPED_HPAS = "capped HPAs"
@@ -234,6 +235,7 @@ class Headroom(CommandResult):
     # by measure: the most Pending pods after one node failure that another node could take
     movable_pending: Mapping[str, int] = field(default_factory=dict)
     pending_fix: Proposal | None = None  # for the pods that are Pending now or after a node failure
+    helped_instead: PendingPods | None = None  # the pods that it is for, if it helps none of the ``stranded`` ones
     skipped_nodes: frozenset[ObjectRef] = frozenset()  # whose failure is not simulated, and may leave pods Pending
     namespace: str = ""  # limits the HPAs that count for the verdict
     preempted_at_maxima: tuple[str, ...] = ()

@@ -4,6 +4,8 @@ from types import SimpleNamespace
 
 import pytest
 
+import gxsim
+from gxsim.analysis.base.fix_table import Label
 from gxsim.analysis.capacity.capacity_fixes import Concern
 from gxsim.analysis.failures.targets.judge import Status
 from gxsim.analysis.fit.placement.memory_pressure import FullNode
@@ -13,6 +15,8 @@ from gxsim.commands.capacity.headroom.fixes import HeadroomQuestion, _ask_again,
 from gxsim.commands.capacity.headroom.load_findings import refer_to_size
 from gxsim.commands.capacity.headroom.result import FirstLimit, HeadroomConcern
 from gxsim.commands.capacity.headroom.shapes import SHAPES, SMALLEST, ExtraNodeRow
+from gxsim.commands.report.render import render
+from tests.support import builders as b
 from tests.support.cases.headroom import (
     BY_USAGE,
     CONTROL_PLANE_DOWN,
@@ -136,3 +140,25 @@ def test_a_trial_in_a_large_cluster_asks_the_whole_question_after_growth(monkeyp
     asked = HeadroomQuestion(placed().case, placed(), lambda _: build_result(), lambda _: placed(), buys=False)
     changed = SimpleNamespace(case=placed().case, findings=())
     assert set(_ask_again(build_result(added=added), asked, changed).tables) == tables
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_worst_helped", [False, True])
+def test_new_nodes_go_into_the_block_of_the_pods_that_they_help(is_worst_helped):
+    role = {"node-role.kubernetes.io/control-plane": ""}
+    nodes = [b.node(name, cpu="2", labels=role) for name in ("c1", "c2", "c3")]
+    nodes += [b.node("w1", cpu="8", labels={"pool": "apps"}), b.node("w2", cpu="6", labels={"pool": "apps"})]
+    objects = b.snapshot(*nodes)
+    for name in ("api", "auth"):
+        pod_spec = {"nodeSelector": role, "affinity": b.anti_affinity(name)}
+        objects += b.running(b.deployment(f"system/{name}", cpu="100m", pod_spec=pod_spec), ["c1", "c2", "c3"])
+    hosts = ["w1"] * (4 if is_worst_helped else 2) + ["w2"] * (3 if is_worst_helped else 1)
+    web = b.deployment("shop/web", cpu="2" if is_worst_helped else "3", pod_spec={"nodeSelector": {"pool": "apps"}})
+
+    blocks = render(gxsim.headroom([*objects, *b.running(web, hosts)])).blocks
+
+    blocks = [block for block in blocks if "Pending" in block.title]
+    [with_nodes] = [block for block in blocks if any(fix.label is Label.FIX for fix in block.fixes)]
+    assert with_nodes.title.startswith("shop/web:")
+    assert len(blocks) == (1 if is_worst_helped else 2)
+    assert all(block.fixes for block in blocks)

@@ -57,6 +57,8 @@ def _list_control_plane_problems(result: Headroom) -> Iterator[CapacityProblem]:
 
 def _list_pending(result: Headroom) -> Iterator[CapacityProblem]:
     """Yield the pods that are Pending now, or else those that a node failure leaves Pending."""
+    harm, helped = Verdict.WARNING if result.may_grow else Verdict.AT_RISK, result.helped_instead
+    saving = [describe_redundancy_saving(result.redundancy_saving)] if result.redundancy_saving else []
     if pending := result.waiting or result.stranded:
         pods, why = counted(len(pending.pods), "pod"), [explain_pending(pending)]
         if result.waits_for_new_node and pending.lost:
@@ -66,15 +68,17 @@ def _list_pending(result: Headroom) -> Iterator[CapacityProblem]:
         failures = {row.failure for row in result.pending_pods.records() if row.failure} - {pending.lost}
         if failures and pending.lost:
             why.append(f"Pods also stay Pending in {counted(len(failures), 'other node failure')}.")
-        if result.redundancy_saving:
-            why.append(describe_redundancy_saving(result.redundancy_saving))
+        concern = HeadroomConcern.UNHELPED if helped else Concern.NODE_FAILURE
         yield CapacityProblem(
-            (Concern.NODE_FAILURE,) if pending.lost else (Concern.PENDING_NOW, Concern.NODE_FAILURE),
-            Verdict.WARNING if result.may_grow else Verdict.AT_RISK,
+            (concern,) if pending.lost else (Concern.PENDING_NOW, concern),
+            harm,
             title_pending(pending),
-            join_sentences(why),
+            join_sentences(why if helped else [*why, *saving]),
             f"A node failure can leave {pods} Pending." if pending.lost else f"The scheduler leaves {pods} Pending.",
         )
+    if helped:
+        why = [explain_pending(helped), *saving]
+        yield CapacityProblem((Concern.NODE_FAILURE,), harm, title_pending(helped), join_sentences(why))
     if stuck := result.stuck:
         pods = f"{counted(len(stuck.pods), 'pod')} of {name_pending(stuck)} {plural(len(stuck.pods), 'is', 'are')}"
         why = [explain_pending(stuck), "One more node like today's would not help."]
