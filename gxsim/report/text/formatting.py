@@ -64,10 +64,15 @@ def percent(share: float) -> str:
     return f"{share:.1f}%" if 0 < share < 0.95 else f"{share:.0f}%"
 
 
+def is_above_display_limit(available_percent: float) -> bool:
+    """Return True if ``format_availability`` gives only a lower bound."""
+    return 100 - available_percent < 10**-MAX_DECIMALS
+
+
 def format_availability(available_percent: float) -> str:
     """Keep two digits of the unavailability: ``98.6%``, ``99.52%``, ``>99.999%``."""
     unavailable_percent = 100 - available_percent
-    if unavailable_percent < 10**-MAX_DECIMALS:
+    if is_above_display_limit(available_percent):
         return f">99.{'9' * MAX_DECIMALS}%"
     decimals = max(0, 1 - math.floor(math.log10(unavailable_percent)))
     return f"{available_percent:.{min(decimals, MAX_DECIMALS)}f}%"

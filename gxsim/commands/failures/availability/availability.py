@@ -350,8 +350,8 @@ def estimate_availability(
 def _list_fixes(result: Availability, structure: ClusterFaultTree, worst_parts: Sequence[int]) -> Iterator[Fix]:
     if result.failing:
         yield advise_on_present_outages()
-    if worst_parts and result.fix_first.records()[0].gain_minutes >= MIN_SAVING_MINUTES:
-        yield from advise_on_part(structure, worst_parts[0], _list_tied_parts(result))
+    if worst_parts and (gains := result.fix_first.records()[0]).gain_minutes >= MIN_SAVING_MINUTES:
+        yield from advise_on_part(structure, worst_parts[0], gains, _list_tied_parts(result))
     if result.control_plane_cut_set:
         yield advise_on_control_plane()
 

@@ -13,6 +13,7 @@ from gxsim.analysis.fixes.remediation.propose import propose_control_plane, prop
 from gxsim.analysis.fixes.remediation.remedy_finder import RemedyFinder
 from gxsim.commands.failures.availability.rates import ZONE
 from gxsim.commands.failures.availability.structure import ClusterFaultTree
+from gxsim.commands.failures.availability.tables import FixFirstRow
 from gxsim.simulation.dependencies.graph import PATH, Vertex
 from gxsim.simulation.dependencies.propagation import FAILS, propagate_failure
 from gxsim.simulation.dependencies.single_points import SinglePoints
@@ -20,6 +21,7 @@ from gxsim.util.sentences import Sentence, gxsim_command
 from gxsim.util.units import listed
 
 MAX_PROPOSALS, MAX_NAMES = 2, 3
+MIN_REPAIR_SHARE = 0.1  # assumed: of the downtime of a part; if faster repairs save less, the failover matters more
 DOWN_NOW, CONTROL_PLANE = "down now", "control plane"  # the subjects of fixes, besides the titles of parts
 
 
@@ -33,11 +35,16 @@ def advise_on_control_plane() -> Fix:
     return Fix(Label.TO_DO, str(propose_control_plane()) + ".", (CONTROL_PLANE,))
 
 
-def advise_on_part(structure: ClusterFaultTree, part: int, tied: Sequence[str]) -> list[Fix]:
-    """Return actions for the workloads that the failure of *part* alone takes down, or else for its repair.
+def is_faster_repair_useful(gains: FixFirstRow) -> bool:
+    """Return True if repairs in half the time save a noticeable share of the downtime that a part causes."""
+    return gains.faster_gain_minutes >= MIN_REPAIR_SHARE * gains.gain_minutes
 
-    Those that stop the most request paths come first, then those with the longest downtime. The repair is that of the
-    *tied* parts, which cause as much downtime and include *part*.
+
+def advise_on_part(structure: ClusterFaultTree, part: int, gains: FixFirstRow, tied: Sequence[str]) -> list[Fix]:
+    """Return actions for the workloads that the failure of *part* alone takes down, or else for its recovery.
+
+    Those that stop the most request paths come first, then those with the longest downtime. The recovery is that of the
+    *tied* parts, which cause as much downtime and include *part*. Its *gains* show whether the repair time matters.
     """
     title, cluster = structure.failures[part].title, structure.steady.settled.case.cluster
     fixes: dict[str, Fix] = {}
@@ -49,8 +56,11 @@ def advise_on_part(structure: ClusterFaultTree, part: int, tied: Sequence[str]) 
         fixes.setdefault(proposal.name, describe_untried(candidate, [finding]))
         if len(fixes) == MAX_PROPOSALS:
             break
-    repair = f"Shorten the time that a repair of {listed(tied, MAX_NAMES)} takes."
-    return list(fixes.values()) or [Fix(Label.TO_DO, repair, (title,))]
+    names = listed(tied, MAX_NAMES)
+    text = f"Shorten the time that a repair of {names} takes."
+    if not is_faster_repair_useful(gains):
+        text = f"Speed up the automatic recovery from a failure of {names}. Faster repairs would hardly help."
+    return list(fixes.values()) or [Fix(Label.TO_DO, text, (title,))]
 
 
 def _propose_each(structure: ClusterFaultTree, part: int) -> Iterator[Proposal]:

@@ -1,9 +1,12 @@
 """The workloads for which ``availability`` proposes a fix."""
 
+from unittest.mock import Mock
+
 import pytest
 
 import gxsim
 from gxsim.analysis.base.fix_table import list_fixes
+from gxsim.commands.failures.availability import fixes
 from tests.support.builders import node, owner_reference, pod, service, snapshot, write_list
 from tests.support.paths import TESTS
 
@@ -33,3 +36,12 @@ def test_a_database_gets_the_change_that_survive_tries():
     shop = TESTS.parent / "docs" / "example" / "shop.yaml"
     [action] = list_fixes(gxsim.availability(shop).fixes)
     assert action.changes in [fix.changes for fix in list_fixes(gxsim.survive(shop).fixes) if fix.findings]
+
+
+@pytest.mark.parametrize(("faster_gain_minutes", "is_advised"), [(0.02, False), (1.1, True)])
+def test_faster_repairs_are_advised_only_if_they_save_much(monkeypatch, faster_gain_minutes, is_advised):
+    monkeypatch.setattr(fixes, "_propose_each", lambda *_: ())
+    structure = Mock(failures=[Mock(title="node a")])
+    gains = Mock(gain_minutes=2.2, faster_gain_minutes=faster_gain_minutes)
+    [fix] = fixes.advise_on_part(structure, 0, gains, ["node a"])
+    assert fix.text.startswith("Shorten the time that a repair") is is_advised

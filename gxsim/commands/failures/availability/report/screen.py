@@ -12,7 +12,7 @@ from gxsim.analysis.base.short_node_names import apply_short_names
 from gxsim.commands.failures.availability.availability import EXACT, MIN_SAVING_MINUTES, Availability
 from gxsim.commands.failures.availability.caveats import describe_unknown_restores
 from gxsim.commands.failures.availability.components import NODE_NOUN
-from gxsim.commands.failures.availability.fixes import CONTROL_PLANE, DOWN_NOW
+from gxsim.commands.failures.availability.fixes import CONTROL_PLANE, DOWN_NOW, is_faster_repair_useful
 from gxsim.commands.failures.availability.formatting import format_downtime
 from gxsim.commands.failures.availability.subjects import PRODUCT, SUBJECT_KINDS, AvailabilitySubject
 from gxsim.commands.failures.availability.tables import (
@@ -37,6 +37,7 @@ from gxsim.report.text.formatting import (
     approximate_duration,
     approximate_range,
     format_availability,
+    is_above_display_limit,
     listed,
     percent,
     plural,
@@ -185,13 +186,15 @@ def _describe_downtime(result: Availability) -> str:
     if overall is None:
         return f"Already down without any failure: {list_whole_names(down, 50)}."
     downtime, availability = format_downtime(overall.down_minutes), format_availability(overall.available_percent)
+    share = f" ({availability} available)"
     if not all(result.restores.values()):  # the time to restore erased data comes on top
-        downtime, availability = f"at least {downtime.removeprefix('~')}", f"at most {availability}"
+        downtime = f"at least {downtime.removeprefix('~')}"
+        share = "" if is_above_display_limit(overall.available_percent) else f" (at most {availability} available)"
     if down:
         subject = down[0] if len(down) == 1 else _count_subjects(result.failing)
         rest = "Everything else stays up"
         if overall.down_minutes:
-            rest = f"Elsewhere, expect {downtime} of downtime a year ({availability} available)"
+            rest = f"Elsewhere, expect {downtime} of downtime a year{share}"
         return f"{subject} {plural(len(down), 'is', 'are')} down now. {rest}."
     kind = SUBJECT_KINDS[PATH] if any(member.kind == SUBJECT_KINDS[PATH] for member in result.product) else SERVICE_KIND
     members = [member.key for member in result.product if member.kind == kind]
@@ -199,8 +202,8 @@ def _describe_downtime(result: Availability) -> str:
     if not overall.down_minutes:
         return f"No simulated failure causes downtime for {_count_subjects(members)}."
     if len(members) == 1:
-        return f"{_display_name(members[0])} is down {downtime} a year ({availability} available)."
-    return f"Expect {downtime} a year in which any of {_count_subjects(members)} is down ({availability} available)."
+        return f"{_display_name(members[0])} is down {downtime} a year{share}."
+    return f"Expect {downtime} a year in which any of {_count_subjects(members)} is down{share}."
 
 
 def _count_subjects(keys: Collection[str]) -> str:
@@ -314,7 +317,7 @@ def _explain_part(result: Availability, fix: FixFirstRow) -> str:
     why = "It causes outages only together with other failures."
     if names:
         why = f"Its failure alone takes down {list_whole_names(names, 60)}."
-    if fix.faster_gain_minutes >= MIN_SAVING_MINUTES:
+    if is_faster_repair_useful(fix):
         why += f" Repairs that take half as long would save {format_downtime(fix.faster_gain_minutes)} a year."
     return why
 

@@ -3,6 +3,7 @@
 from dataclasses import replace
 
 import pytest
+from msgspec import structs
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
@@ -112,3 +113,11 @@ def test_nobody_restores_the_daemon_set_pod_of_a_replaced_node():
     result = gxsim.availability([*objects, builders.service("shop/agent")])
     assert NOT_BY_ITSELF not in result.recovery_times.columns["back"]
     assert not any("manual recovery" in doubt for doubt in result.doubts)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("available_percent", "has_bound"), [(99.9, True), (99.9999, False)])
+def test_an_upper_bound_is_given_only_if_it_can_be_shown(shop, available_percent, has_bound):
+    rows = [structs.replace(row, available_percent=available_percent) for row in shop.availability.records()]
+    headline = str(render(replace(shop, availability=AVAILABILITY.build(rows))).headline)
+    assert ("at most" in headline, ">" in headline) == (has_bound, False)
