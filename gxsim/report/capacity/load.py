@@ -108,7 +108,7 @@ def describe_interrupted(limit: LoadLimit) -> str:
     if not workloads:
         return ""
     subject = f"any of {len(workloads)} workloads can be" if workloads[1:] else f"{workloads[0]} is"
-    return f"{subject} down until pods are replaced"
+    return f"{subject} down at least until pods are replaced"
 
 
 def name_overloaded(limit: LoadLimit) -> str:

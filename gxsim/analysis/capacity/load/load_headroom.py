@@ -93,7 +93,7 @@ def find_load_limits(
     down, outages, skipped, damages = _find_path_outages(placed, placer, situations, budget)
     stopped = {outage.failure.nodes for outage in outages if outage.stops_paths}
     situations = {name: situation.without(stopped) for name, situation in situations.items()}
-    limits = search_load_limits(placer, situations)
+    limits = _add_unreplaced(search_load_limits(placer, situations), outages)
     demand, first = placer.demand, limits[NOW].overloaded[:1]
     first_row = demand.rows.get(str(first[0].workload)) if first else None
     notes = notes_on_load(scope.select(state.cluster), state.cluster, demand, model.control_plane)
@@ -152,6 +152,18 @@ def _find_path_outages(
         outages += finder.find(node_failures(state) if name == N_MINUS_1 else situation.failures)
     skipped = (failure.nodes[0] for failure in finder.skipped if failure.kind is not FailureKind.ZONE)
     return down, outages, skipped_failure_notes(node_refs(state, skipped)), finder.damages
+
+
+def _add_unreplaced(limits: Mapping[str, LoadLimit], outages: Collection[PathOutage]) -> dict[str, LoadLimit]:
+    """Count the interrupted workloads as stranded that stay down in the runs of *outages*.
+
+    The search places every pod that could move, although a StatefulSet replaces none while its failed node exists.
+    """
+    updated = {}
+    for situation, limit in limits.items():
+        down = {workload for outage in outages if outage.situation == situation for workload in outage.workloads}
+        updated[situation] = replace(limit, stranded=limit.stranded | (limit.interrupted & down))
+    return updated
 
 
 def _narrow_gap(note: Note, limiting: set[ObjectRef]) -> Note:

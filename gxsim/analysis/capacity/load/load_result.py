@@ -136,6 +136,7 @@ class PathOutage(Struct, frozen=True, kw_only=True):
     failure: Failure
     paths: Sequence[str]
     causes: Sequence[ObjectRef] = ()
+    workloads: frozenset[ObjectRef] = frozenset()  # those behind the causes
     locked_out: Sequence[str] = ()
     is_certain: bool = True
     is_total: bool = False
@@ -182,8 +183,8 @@ class LoadLimit:
     """The largest ``factor`` in one situation, and the workloads that are ``overloaded`` just above it, worst first.
 
     ``recovered`` is the limit once the pods lost in a ``failure`` are replaced, if that is higher. ``stranded`` are the
-    workloads that the checked failures take down at any load, because their pods cannot move. The ``interrupted`` ones
-    have no surviving pod at today's load, so they are down at least until one is replaced. If it
+    workloads that the checked failures take down at any load, because no other node gets their pods. The
+    ``interrupted`` ones have no surviving pod at today's load, so they are down at least until one is replaced. If it
     ``is_contested``, pods compete for capacity at that load, and the factor is the lowest of the orders tried.
     """
 

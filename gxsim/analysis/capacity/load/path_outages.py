@@ -15,6 +15,7 @@ from gxsim.analysis.capacity.load.load_result import PathOutage
 from gxsim.analysis.failures.outage.damage import Damage
 from gxsim.analysis.failures.outage.effects import Effect
 from gxsim.analysis.failures.outage.failure_sweep import FailureSweep
+from gxsim.analysis.failures.targets.applications import Applications
 from gxsim.analysis.fit.utilisation.meter import LoadMeter
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.spec.dependencies import DEGRADES
@@ -107,10 +108,12 @@ class PathOutageFinder:
             return None
         certain = [need for need in unmet if need.is_certain and lasting[need.vertex].effect is Effect.DOWN]
         causes = tuple(sorted({lasting[need.vertex].root_object for need in certain or unmet}))
+        applications = Applications(self._sweep.classifier)
         return PathOutage(
             failure=failure,
             paths=tuple(dict.fromkeys(need.path for need in certain or unmet)),
             causes=causes,
+            workloads=frozenset(ObjectRef(*vertex) for cause in causes for vertex in applications.workloads(cause)),
             reason=next((impact.reason for impact in lasting.values() if impact.object == causes[0]), ""),
             is_certain=bool(certain),
             is_total=sum(need.vertex.kind == PATH for need in certain) >= max(len(self._working_paths), 1),

@@ -23,6 +23,7 @@ from tests.support import node_pools, sampling
 from tests.support.answers import next_words, screen
 from tests.support.builders import hpa, live, resource, snapshot, write_list
 from tests.support.cases.load import NODES, cpu_hpa, load_cluster, web
+from tests.support.paths import ROOT
 
 QUEUE = {"type": "External", "external": {"metric": {"name": "queue"}, "target": {"type": "Value", "value": "9"}}}
 EVICTABLE = {"tolerations": node_pools.DEFAULT_TOLERATIONS}
@@ -181,3 +182,10 @@ def test_simulations_confirm_the_factors(tmp_path, seed):
         if limit.recovered:
             assert simulate_overloads(case, limit.recovered.factor * 0.99, situation) < math.inf, situation
             assert simulate_overloads(case, sustained_above * 1.01, situation) == math.inf, situation
+
+
+@pytest.mark.slow
+def test_a_stateful_set_that_a_run_leaves_down_is_not_merely_interrupted():
+    limit = gxsim.headroom(ROOT / "docs" / "example-traces").load.limits[N_MINUS_1]
+    assert list(map(str, limit.stranded)) == ["images/postgres"]
+    assert limit.interrupted > limit.stranded

@@ -115,7 +115,7 @@ def test_the_worst_objective_is_described(objectives, words):
             limit(1.5, interrupted=frozenset({DATABASE})),
             {},
             "worst node down",
-            "1.5 times, but shop/db is down until pods are replaced",
+            "1.5 times, but shop/db is down at least until pods are replaced",
             "",
         ),
         (0.0, {}, "worst node down", "shop/web can serve none; the rest is not checked", "bad"),
