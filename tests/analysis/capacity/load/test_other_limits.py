@@ -10,7 +10,6 @@ from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.capacity.load.load_basis import Unseen, UsageSource
 from gxsim.analysis.capacity.load.load_result import N_MINUS_1, NOW
 from gxsim.analysis.fixes.edits.revisions import apply_changes
-from gxsim.commands.capacity.headroom.report.limits import limits_grid
 from gxsim.commands.report.render import render
 from gxsim.kube.demand.workloads import build_demand
 from gxsim.model.spec.rates import scale_population, write_rate
@@ -54,8 +53,7 @@ def test_a_station_comes_before_cpu(tmp_path):
     assert first_limit(result) == (2.0, "shop/web", Resource.WORKERS)
     assert first_limit(result, N_MINUS_1) == (1.33, "shop/web", Resource.WORKERS)
     assert set(result.load.basis.unknown_steps) == {"shop/db", "shop/blog"}
-    assert limits_grid(result.load).rows[0][0].text == "concurrency limit of shop/web"
-    assert render(result).table.rows[0][2].text == "concurrency limit"
+    assert render(result).table.rows[0][0].text == "concurrency limit of shop/web"
     assert_fits_screen(screen(result))
 
 

@@ -46,7 +46,7 @@ def test_a_proposed_fix_is_marked_has_no_patch_and_ends_the_outage(simulate, kin
     [risk] = render(result).risks
     assert NOT_SIMULATED in fix_of(risk)
     assert result.verdict.is_error
-    assert not simulate(path, changes=row["options"].split()[1::2], advise=False).verdict.is_error
+    assert not simulate(path, changes=row.options.split()[1::2], advise=False).verdict.is_error
 
 
 @pytest.mark.parametrize(
@@ -110,4 +110,4 @@ def test_proposed_fixes_end_their_outages_where_capacity_is_ample(simulate, tmp_
     assert len(rows) > 5
     changes = [value for row in rows for value in row.options.split()[1::2]]
     after = simulate(tmp_path / "snapshot.json", changes=changes).advice["advice"]
-    assert not set(after.columns["workload"]) & {row["workload"] for row in rows}
+    assert not set(after.columns["workload"]) & {str(row.workload) for row in rows}
