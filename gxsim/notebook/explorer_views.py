@@ -8,7 +8,6 @@ from functools import partial
 from typing import Any, NamedTuple
 
 from gxsim.analysis.base.verdict import Verdict, derive_verdict, qualify_verdict
-from gxsim.analysis.fit.placement.place import Placed
 from gxsim.analysis.fit.placement.unschedulable import explain_denial
 from gxsim.commands.capacity.headroom.fullness import Fullness
 from gxsim.commands.capacity.headroom.report.fullness import describe_fullest, describe_fullest_pool, fullness_html
@@ -225,7 +224,7 @@ def show_pods(variants: Variants[Any], settings: Settings) -> Screen:
         added = _count_new_nodes(variants.get_placed(simulated).state, reply.answer.final_state.after.state)
         notes = [f"The node autoscaler adds {counted(added, 'node')} after the failure."] if added else []
         above = paragraph(notes) + above
-    pending = table_html(_pending_grid(reply, variants.get_placed(simulated)), MAX_ROWS)
+    pending = table_html(_pending_grid(reply), MAX_ROWS)
     below = findings_html(report, MAX_ROWS) + pending + changes_html(report) + foot_html(report)
     return Screen(report.headline, [question], above, below, draft=report)
 
@@ -329,16 +328,14 @@ def _foot_html(report: Answer) -> str:
     return foot_html(replace(report, beginning=report.beginning and report.beginning.with_portable_paths()))
 
 
-def _pending_grid(reply: Reply[Any], placed: Placed) -> Grid:
-    """Build a table that counts the Pending and rejected pods of *reply* by cause. It began with *placed*."""
+def _pending_grid(reply: Reply[Any]) -> Grid:
+    """Build a table that counts the Pending and rejected pods of *reply* by cause."""
     result, start = reply.answer, reply._report.beginning or reply.answer.beginning
     pods = [(pod.workload, brief_text(pod.diagnosis)) for pod in start.pending.records()]
-    if len(start.refused):
-        events = placed.state.events
-        denials = {event.name: brief_text(explain_denial(event.denial)) for event in events if event.denial}
-        for rejected in start.refused.records():
-            workload = rejected.workload
-            pods += [(workload, denials.get(workload, str(rejected.why)))] * rejected.missing
+    for rejected in start.refused.records():
+        denial = rejected.why.denial
+        cause = brief_text(explain_denial(denial)) if denial else str(rejected.why)
+        pods += [(rejected.workload, cause)] * rejected.missing
     if isinstance(result, LossAnswer):
         pending = (pod for pod in result.pods.records() if pod.outcome == "Pending")
         for pod in pending:
