@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 
 class LoadFlag(Struct, frozen=True):
-    """How the CLI takes a loading option.
+    """The command-line flag of a loading option.
 
     *kind* is the type of its value: ``list[str]`` for a repeatable flag, and ``bool`` for a switch, which reverses the
     field's default. Suggested commands get the flag from ``LoadOptions.flags`` if it *is_repeated*.

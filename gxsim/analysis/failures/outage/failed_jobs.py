@@ -144,7 +144,7 @@ def _find_possible_job_failures(failure: SimulatedFailure) -> dict[str, Event]:
 
 
 class JobOutcomes(ResultPart, frozen=True, kw_only=True):
-    """What becomes of Jobs and other run-to-completion pods during a failure.
+    """The outcomes of Jobs and other run-to-completion pods during a failure.
 
     Attributes
     ----------
