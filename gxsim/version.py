@@ -1,3 +1,3 @@
 """The version of gxsim. The package and the manual take it from here."""
 
-VERSION = "0.11.0"
+VERSION = "0.12.0"
