@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
-from typing import Annotated
+from typing import Annotated, Self
 
 import numpy as np
 from msgspec import structs
@@ -144,6 +144,9 @@ class StepOverloadRow(Row, frozen=True):
     taken_s: Annotated[float | None, "Mean time that a call holds one of them"]
     bounded: Annotated[bool, "Whether the pod rejects requests that exceed its queue length or timeout"]
     assumed: Annotated[bool, "Whether the limit is a placeholder; its capacity is then empty"]
+
+    def without_capacity(self) -> Self:
+        return structs.replace(self, saturation_rate=None, pod_servers=None, taken_s=None)
 
 
 OVERLOADS = TableSchema.of(StepOverloadRow, "overloads", given_by=("gxsim run", "gxsim paths"))

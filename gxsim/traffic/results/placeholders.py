@@ -1,70 +1,85 @@
-"""Empty the cells of the traffic tables that would show an assumed service time as a latency or a capacity."""
+"""Empty the cells of the traffic tables that would show an assumed service time as a latency or a capacity.
 
-from collections.abc import Container, Iterable
+This module picks the rows. Each type of row knows its own cells, in ``without_latency`` or ``without_capacity``.
+"""
 
 from msgspec import structs
 
-from gxsim.model.base.table import AnyTable, Row, Table
+from gxsim.model.base.table import Table
 from gxsim.model.spec.request_paths import UNKNOWN_SERVERS
 from gxsim.traffic.results.assumed_steps import find_untimed_paths, find_untimed_steps
 from gxsim.traffic.topology.routes import TrafficPlan
+lazy from gxsim.traffic.results.growing_queues import GrowingQueueRow
+lazy from gxsim.traffic.results.overloads import StepOverloadRow
 lazy from gxsim.traffic.results.saturation import SaturationRow
-
-PERIOD_COLUMNS = ("lasts_s", "from_s", "to_s")  # the other durations in a table by path are latencies
-STEP_COLUMNS = {
-    "waterfall": ("wait_s", "service_s"),
-    "stations": ("servers_per_pod", "utilisation_percent", "busiest_percent", "wait_s", "theory_wait_s"),
-    "saturation": (
-        *("servers", "pod_servers", "taken_s", "now_percent", "peak_percent"),
-        *("saturation_rate", "rate_without_it", "rate_without_cache", "short_rate", "later_rate"),
-    ),
-    "growing_queues": ("served_rate", "growth_rate"),
-}
+lazy from gxsim.traffic.results.tables import (
+    DelayModelRow,
+    NodeTrafficRow,
+    PathRow,
+    StationRow,
+    TrafficIntervalRow,
+    WaterfallRow,
+)
 
 
-def hide_assumed_latency[R: Row](table: Table[R], plan: TrafficPlan) -> Table[R]:
+def hide_assumed_latency[R: (PathRow, DelayModelRow)](table: Table[R], plan: TrafficPlan) -> Table[R]:
     """Empty the latencies in *table*, except in the rows of the paths of *plan* that have all their service times."""
     untimed = find_untimed_paths(plan)
     if not untimed:
         return table
     timed = {route.path.name for route in plan.routes} - untimed
-    latencies = [name for name in table.columns if name.endswith("_s") and name not in PERIOD_COLUMNS]
-    return table.schema.table(
-        row if row.get("path") in timed else row | dict.fromkeys(latencies) for row in table.rows()
-    )
+    return table.schema.build(row if row.path in timed else row.without_latency() for row in table.records())
 
 
-def hide_assumed_capacity(table: AnyTable, plan: TrafficPlan) -> AnyTable:
-    """Empty the cells of a *table* by step or node that follow from an assumed station. Other tables are unchanged."""
-    table, steps = _hide_unknown_servers(table, plan), find_untimed_steps(plan)
-    if not steps:
+def hide_assumed_intervals(table: Table[TrafficIntervalRow], plan: TrafficPlan) -> Table[TrafficIntervalRow]:
+    """Empty all latencies if any path lacks a service time, because each row covers all paths."""
+    if not find_untimed_paths(plan):
         return table
-    if table.name == "traffic_nodes":
-        assumed = (stop for stop in plan.stops if stop.station.assumed)
-        nodes = {plan.node_names[node] for stop in assumed for node in stop.endpoints.replicas.node}
-        return _empty_cells(table, ("busy_cores", "busy_percent"), "node", nodes)
-    if table.name == "overloads":
-        return _empty_cells(table, ("saturation_rate", "pod_servers", "taken_s"), "assumed", {True})
-    if table.name in STEP_COLUMNS:
-        table = _empty_cells(table, STEP_COLUMNS[table.name], "step", steps)
-    return _rank_known_steps(table) if table.name == "saturation" else table
+    return table.schema.build(row.without_latency() for row in table.records())
 
 
-def _hide_unknown_servers(table: AnyTable, plan: TrafficPlan) -> AnyTable:
-    """Empty the cells that follow from the stand-in for an unknown number of workers."""
-    if not any(stop.station.has_stand_in_servers for stop in plan.stops):
+def hide_assumed_steps[R: (WaterfallRow, StationRow, GrowingQueueRow, SaturationRow)](
+    table: Table[R], plan: TrafficPlan
+) -> Table[R]:
+    """Empty the cells that follow from an assumed service time, in a *table* by step."""
+    steps = find_untimed_steps(plan)
+    return table.schema.build(row.without_capacity() if row.step in steps else row for row in table.records())
+
+
+def hide_assumed_stations(table: Table[StationRow], plan: TrafficPlan) -> Table[StationRow]:
+    """Empty the cells that follow from an assumed service time, or from the stand-in for unknown workers."""
+    if _has_stand_in_servers(plan):
+        rows = (row.without_capacity() if row.servers_per_pod == UNKNOWN_SERVERS else row for row in table.records())
+        table = table.schema.build(rows)
+    return hide_assumed_steps(table, plan)
+
+
+def hide_assumed_saturation(table: Table[SaturationRow], plan: TrafficPlan) -> Table[SaturationRow]:
+    """Empty the same steps as ``hide_assumed_stations``, and rank them last."""
+    if _has_stand_in_servers(plan):
+        rows = (row.without_capacity() if row.pod_servers == UNKNOWN_SERVERS else row for row in table.records())
+        table = _rank_known_steps(table.schema.build(rows))
+    return _rank_known_steps(hide_assumed_steps(table, plan)) if find_untimed_steps(plan) else table
+
+
+def hide_assumed_nodes(table: Table[NodeTrafficRow], plan: TrafficPlan) -> Table[NodeTrafficRow]:
+    """Empty the busy cores of the nodes that run a pod with an assumed service time."""
+    if not find_untimed_steps(plan):
         return table
-    if table.name == "saturation":
-        return _rank_known_steps(_empty_cells(table, STEP_COLUMNS[table.name], "pod_servers", {UNKNOWN_SERVERS}))
-    if table.name == "stations":
-        return _empty_cells(table, STEP_COLUMNS[table.name], "servers_per_pod", {UNKNOWN_SERVERS})
-    return table
+    assumed = (stop for stop in plan.stops if stop.station.assumed)
+    nodes = {plan.node_names[node] for stop in assumed for node in stop.endpoints.replicas.node}
+    return table.schema.build(row.without_capacity() if row.node in nodes else row for row in table.records())
 
 
-def _empty_cells(table: AnyTable, columns: Iterable[str], key: str, values: Container[object]) -> AnyTable:
-    """Empty the *columns* of the rows that have one of *values* in the column *key*."""
-    empty = dict.fromkeys(columns)
-    return table.schema.table(row | empty if row[key] in values else row for row in table.rows())
+def hide_assumed_overloads(table: Table[StepOverloadRow], plan: TrafficPlan) -> Table[StepOverloadRow]:
+    """Empty the capacity of the overloads whose limit is a placeholder."""
+    if not find_untimed_steps(plan):
+        return table
+    return table.schema.build(row.without_capacity() if row.assumed else row for row in table.records())
+
+
+def _has_stand_in_servers(plan: TrafficPlan) -> bool:
+    return any(stop.station.has_stand_in_servers for stop in plan.stops)
 
 
 def _rank_known_steps(saturation: Table[SaturationRow]) -> Table[SaturationRow]:

@@ -4,7 +4,7 @@ import math
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
-from typing import Annotated, Any
+from typing import Annotated, Any, Self
 
 import numpy as np
 from msgspec import structs
@@ -13,6 +13,7 @@ from numpy.typing import NDArray
 from gxsim.kube.state import CPU, ClusterState
 from gxsim.model.base.table import AnyTable, Repeated, Row, Table, TableSchema
 from gxsim.model.spec.request_paths import Station
+from gxsim.traffic.results import placeholders
 from gxsim.traffic.results.caches import cache_table
 from gxsim.traffic.results.callers import caller_tables
 from gxsim.traffic.results.denied_calls import denied_call_tables
@@ -24,7 +25,6 @@ from gxsim.traffic.results.growing_queues import (
     growing_queue_table,
 )
 from gxsim.traffic.results.overloads import Overloads
-from gxsim.traffic.results.placeholders import hide_assumed_capacity, hide_assumed_latency
 from gxsim.traffic.results.replica_sums import busiest_resource_s, replica_sums, work_done_s
 from gxsim.traffic.results.saturation import saturation_table
 from gxsim.traffic.simulated import Traffic
@@ -134,6 +134,14 @@ class PathRow(Row, frozen=True):
         """
         return self.endless_queue_percent > 100 * (1 - max(QUANTILES[name], QUANTILES["p99"]))
 
+    def without_latency(self) -> Self:
+        row = structs.replace(self, mean_s=None, observed_p99_s=None)
+        row = structs.replace(row, p50_s=None, p50_low_s=None, p50_high_s=None)
+        row = structs.replace(row, p90_s=None, p90_low_s=None, p90_high_s=None)
+        row = structs.replace(row, p95_s=None, p95_low_s=None, p95_high_s=None)
+        row = structs.replace(row, p99_s=None, p99_low_s=None, p99_high_s=None)
+        return structs.replace(row, p99_9_s=None, p99_9_low_s=None, p99_9_high_s=None)
+
 
 PATHS = TableSchema.of(PathRow, "paths", given_by=("gxsim run", "gxsim paths"))
 
@@ -149,6 +157,9 @@ class WaterfallRow(Row, frozen=True):
     travel_s: Annotated[float, "Mean network time from the caller", "Network"]
     wait_s: Annotated[float | None, "Mean time in its queue", "Queueing"]
     service_s: Annotated[float | None, "Mean service time", "Service"]
+
+    def without_capacity(self) -> Self:
+        return structs.replace(self, wait_s=None, service_s=None)
 
 
 WATERFALL = TableSchema.of(WaterfallRow, "waterfall", given_by=("gxsim run", "gxsim paths"))
@@ -173,6 +184,10 @@ class StationRow(Row, frozen=True):
     unserved_per_second: Annotated[float, "Additional calls to pods that hang, refuse or are down", "Unserved"]
     no_endpoint_per_second: Annotated[float, "Additional calls that find no endpoint"]
 
+    def without_capacity(self) -> Self:
+        row = structs.replace(self, servers_per_pod=None, utilisation_percent=None, busiest_percent=None)
+        return structs.replace(row, wait_s=None, theory_wait_s=None)
+
 
 STATIONS = TableSchema.of(StationRow, "stations", given_by=("gxsim run", "gxsim paths"))
 
@@ -189,6 +204,9 @@ class NodeTrafficRow(Row, frozen=True):
     documented_percent: Annotated[
         float | None, "CPU utilisation from `nodeUsage` in the Model; empty: not documented", "Documented"
     ]
+
+    def without_capacity(self) -> Self:
+        return structs.replace(self, busy_cores=None, busy_percent=None)
 
 
 TRAFFIC_NODES = TableSchema.of(NodeTrafficRow, "traffic_nodes", given_by=("gxsim run", "gxsim paths"))
@@ -214,6 +232,9 @@ class TrafficIntervalRow(Row, frozen=True):
     p99_s: Annotated[float | None, "p99 latency of successful requests"]
     p99_9_s: Annotated[float | None, "p99.9 latency of successful requests"]
 
+    def without_latency(self) -> Self:
+        return structs.replace(self, p50_s=None, p90_s=None, p95_s=None, p99_s=None, p99_9_s=None)
+
 
 TRAFFIC_OVER_TIME = TableSchema.of(TrafficIntervalRow, "traffic_over_time", given_by=("gxsim run", "gxsim paths"))
 
@@ -231,6 +252,9 @@ class DelayModelRow(Row, frozen=True):
     @property
     def has_latency(self) -> bool:
         return any(latency_s is not None for latency_s in (*self.p50_s.values(), *self.p99_s.values()))
+
+    def without_latency(self) -> Self:
+        return structs.replace(self, p50_s=dict.fromkeys(self.p50_s), p99_s=dict.fromkeys(self.p99_s))
 
 
 DELAYS = TableSchema.of(DelayModelRow, "delays", given_by=("gxsim paths",))
@@ -258,21 +282,20 @@ def traffic_tables(traffic: Traffic, state: ClusterState, *, shown: Traffic | No
     """Build all tables of a simulated *traffic*. If *shown* is given, the tables by path cover only its routes."""
     overloads = Overloads(traffic)
     queues, overloaded = find_growing_queues(overloads), overloads.table()
-    shown = shown or traffic
-    tables: list[AnyTable] = [
-        hide_assumed_latency(path_table(shown, queues), shown.plan),
-        waterfall_table(traffic),
-        station_table(traffic),
-        node_traffic_table(traffic, state),
-        saturation_table(traffic, overloaded),
-        hide_assumed_latency(time_series_table(shown, queues), shown.plan),
+    shown, plan = shown or traffic, traffic.plan
+    return [
+        placeholders.hide_assumed_latency(path_table(shown, queues), shown.plan),
+        placeholders.hide_assumed_steps(waterfall_table(traffic), plan),
+        placeholders.hide_assumed_stations(station_table(traffic), plan),
+        placeholders.hide_assumed_nodes(node_traffic_table(traffic, state), plan),
+        placeholders.hide_assumed_saturation(saturation_table(traffic, overloaded), plan),
+        placeholders.hide_assumed_intervals(time_series_table(shown, queues), shown.plan),
         cache_table(traffic),
-        *([growing_queue_table(traffic, queues)] if queues else []),
-        *([overloaded] if len(overloaded) else []),
+        *([placeholders.hide_assumed_steps(growing_queue_table(traffic, queues), plan)] if queues else []),
+        *([placeholders.hide_assumed_overloads(overloaded, plan)] if len(overloaded) else []),
         *caller_tables(traffic, state),
         *denied_call_tables(shown),
     ]
-    return [hide_assumed_capacity(table, traffic.plan) for table in tables]
 
 
 # ---- paths ----------------------------------------------------------------------------------------------------------
