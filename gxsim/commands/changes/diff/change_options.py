@@ -13,7 +13,7 @@ from gxsim.analysis.fixes.edits.plans import expand_plans
 from gxsim.analysis.fixes.edits.revisions import Revision
 from gxsim.analysis.fixes.edits.rollouts import combine_steps
 from gxsim.commands.changes.review.base.change import ClusterView, SimulatedChange, simulate_change
-from gxsim.commands.changes.review.source.sides import ChangeInputs
+from gxsim.commands.changes.review.source.both_sides import ChangeInputs
 from gxsim.loader.case import Case
 
 OPTIONS_OF_OBJECTS = CHANGE_ORDER[: CHANGE_ORDER.index(WITH)]

@@ -74,7 +74,6 @@ class ChangeFixes:
     """Finds the fixes for *review*. With *prefers_old_values*, to undo an edit comes before buying nodes for it."""
 
     def __init__(self, review: DiffResult, *, prefers_old_values: bool):
-        assert review.acceptance is not None
         self._review, self._prefers_old_values = review, prefers_old_values
         self._classifier = review.acceptance.judge.classifier
         problems = [finding for finding in order_findings(review.all_findings) if finding.needs_action]
@@ -137,7 +136,7 @@ class ChangeFixes:
         """Return the undoing of the edit behind *finding*, unless its rule knows a better step that cannot be tried."""
         review = self._review
         is_blamed = finding.rule in EDIT_RULES or finding.severity == ERROR
-        if review.edits is None or not is_blamed or (finding.fix and not own.can_be_tried):
+        if not is_blamed or (finding.fix and not own.can_be_tried):
             return []
         return list(filter(None, [propose_old_values(finding, review.edits, review.object_changes)]))
 
@@ -162,7 +161,6 @@ class ChangeFixes:
 
 def fix_diff(review: DiffResult, repeat: Callable[[Sequence[Change]], DiffResult]) -> list[Fix]:
     """Return the fixes for *review*. *repeat* compares both sides again, with further changes to the new one."""
-    assert review.acceptance is not None
     classifier = review.acceptance.judge.classifier
     unchanged = Revision.first(classifier.case, known_state=classifier.state)  # *repeat* applies the changes itself
 

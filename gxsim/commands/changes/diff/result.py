@@ -11,18 +11,14 @@ from gxsim.analysis.failures.targets.suite import Suite
 from gxsim.analysis.fixes.edits.rollout_tables import InterruptedServiceRow
 from gxsim.analysis.fixes.remediation.proposal import Proposal
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
-from gxsim.analysis.questions.comparison.placement_diff import (
-    Difference,
-)
+from gxsim.analysis.questions.comparison.placement_diff import Difference
 from gxsim.commands.changes.diff.finding_order import ANY_RESTART, is_about_deploying, order_findings
 from gxsim.commands.changes.diff.rules.connection_table import (
     CONNECTION_CHANGES,
     ConnectionChangeRow,
     filter_by_namespace,
 )
-from gxsim.commands.changes.diff.rules.measured import (
-    MemoryCut,
-)
+from gxsim.commands.changes.diff.rules.measured import MemoryCut
 from gxsim.commands.changes.review.base.edits import ObjectChange, ObjectEdits
 from gxsim.commands.changes.review.findings import (
     ERROR,
@@ -78,8 +74,7 @@ class DiffResult(Difference):
     gain: str = ""  # a sentence on increased headroom
     unjudged: tuple[str, ...] = ()
     lacking: tuple[str, ...] = ()
-    unmeasured_limits: tuple[str, ...] = ()
-    cuts_below_request: tuple[MemoryCut, ...] = field(default=(), repr=False)  # among ``unmeasured_limits``
+    memory_cuts: tuple[MemoryCut, ...] = field(default=(), repr=False)  # in workloads without usage
     expected: Table[ExpectedRow] = field(default_factory=lambda: EXPECTED.build(()))
     exceptions: Table[ExceptionRow] = field(default_factory=lambda: EXCEPTIONS.build(()))
     unrendered: tuple[Unrendered, ...] = ()
@@ -92,8 +87,8 @@ class DiffResult(Difference):
     downtime_fixes: tuple[Proposal, ...] = field(default=(), repr=False)  # also for downtime that any restart causes
     objectives: tuple[ExpectedRow, ...] = field(default=(), repr=False)  # the rows of ``expected`` that are objectives
     allowed_downtime: frozenset[str] = field(default=frozenset(), repr=False)
-    acceptance: Acceptance | None = field(default=None, repr=False, compare=False)
-    edits: ObjectEdits | None = field(default=None, repr=False, compare=False)
+    acceptance: Acceptance = field(repr=False, compare=False)
+    edits: ObjectEdits = field(repr=False, compare=False)
 
     def with_fixes(self, find: Callable[[], Sequence[Fix]]) -> DiffResult:
         """Return a copy whose tables ``fixes`` and ``findings`` call *find* when one of them is first read."""
@@ -105,9 +100,13 @@ class DiffResult(Difference):
         findings = self.in_namespace(namespace).all_findings
         acceptable = (finding for finding in findings if finding.rule not in (UNRENDERED, LOOSER_SUITE))
         failing = [finding for finding in acceptable if is_failing(finding.rule, finding.severity, self.fail_on)]
-        if not (failing and self.acceptance):
+        if not failing:
             return ()
         return propose_for_findings(self.acceptance.judge, failing, suggest_last_day(Path(self.suite_file).parent))
+
+    @property
+    def unmeasured_limits(self) -> tuple[str, ...]:
+        return tuple(dict.fromkeys(cut.workload for cut in self.memory_cuts))
 
     @property
     def unexcused_interruptions(self) -> Table[InterruptedServiceRow]:
@@ -192,8 +191,5 @@ class DiffResult(Difference):
             downtime_fixes=tuple(fix for fix in self.downtime_fixes if namespace_in(fix.name) in namespaces),
             replaced=tuple(name for name in self.replaced if namespace_in(name) in namespaces),
             stopped=tuple(name for name in self.stopped if namespace_in(name) in namespaces),
-            unmeasured_limits=tuple(name for name in self.unmeasured_limits if namespace_in(name) in namespaces),
-            cuts_below_request=tuple(
-                cut for cut in self.cuts_below_request if namespace_in(cut.workload) in namespaces
-            ),
+            memory_cuts=tuple(cut for cut in self.memory_cuts if namespace_in(cut.workload) in namespaces),
         )

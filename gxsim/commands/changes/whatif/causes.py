@@ -66,7 +66,6 @@ class ChangeCauses:
     """Traces the findings of *result* to what the change does, in the cluster ``before`` and ``after`` it."""
 
     def __init__(self, result: WhatIf):
-        assert result.review.acceptance is not None
         self._result, self.after = result, result.review.acceptance.judge
         # What is down after the change has no pods there, and so neither Services nor clients that show its reach.
         self.before = Judge(self.after.suite, ImpactClassifier(result.before.case, result.before.state))

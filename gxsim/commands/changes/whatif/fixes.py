@@ -62,7 +62,7 @@ def fix_whatif(result: WhatIf, compare: Compare) -> list[Fix]:
 
 def _undo_first_error(review: DiffResult, findings: Sequence[Finding]) -> list[Fix]:
     """Return the candidate that undoes the edit behind the first of *findings*, if that is an error and has one."""
-    if review.edits is None or not findings or findings[0].severity != ERROR:
+    if not findings or findings[0].severity != ERROR:
         return []
     undoing = propose_old_values(findings[0], review.edits, review.object_changes)
     return [undoing] if undoing else []

@@ -285,7 +285,7 @@ class WhatIf(CommandResult):
             *control_plane_notes,
             *self.difference.notes_on_outages,
             *self.notes_on_changes,
-            *notes_on_memory_cuts(self.review.cuts_below_request),
+            *notes_on_memory_cuts(self.review.memory_cuts),
             *(note for runs in self.order_runs for note in runs.notes),
             *notes_on_undecided(self.review.all_findings),
         )

@@ -51,7 +51,7 @@ from gxsim.loader.objects.cni_policies import minimal_spec
 from gxsim.loader.objects.devices import is_device_object
 from gxsim.loader.objects.ingresses import GATEWAY_ROUTES, is_traefik_route
 from gxsim.loader.objects.network_policies import is_network_policy, parse_network_policy
-from gxsim.loader.objects.objects import PASSIVE_KINDS, POLICIES, READ_ERRORS
+from gxsim.loader.objects.objects import PASSIVE_KINDS, POLICIES, READ_ERRORS, pod_spec_path
 from gxsim.loader.objects.precedence import is_from_server
 from gxsim.loader.objects.rbac import bootstrap_policy
 from gxsim.loader.operators import longhorn_disks
@@ -62,6 +62,7 @@ from gxsim.model.k8s.hpa import SCALED_OBJECT
 from gxsim.model.k8s.rbac import ACCOUNT_PREFIX, ACCOUNTS, ANONYMOUS, ANY, NODE_PREFIX, NODES, Binding, RbacRule, Role
 from gxsim.model.k8s.snapshot_header import VALIDATED, SavedGap, SnapshotHeader
 from gxsim.model.k8s.status_reports import CLUSTER_OPERATOR, FOUNDATION_OPERATORS
+from gxsim.util.nested_fields import mapping_at
 
 
 def access_name(value: Any, context: Context) -> Any:
@@ -195,7 +196,7 @@ def _build_context(objects: Sequence[Object], profiles: ProfileWords) -> Context
         for pod in (obj["metadata"] for obj in objects if obj["kind"] == "Pod")
         if not any(owner.get("kind") in OWNERS_WITHOUT_ORDINALS for owner in pod.get("ownerReferences") or ())
     }
-    compared = {key for obj in filter(is_supported_kind, objects) for key in _numeric_label_keys(_pod_spec(obj))}
+    compared = {key for obj in filter(is_supported_kind, objects) for key in _numeric_label_keys(obj)}
     specs = (obj.get("spec") or {} for obj in objects if obj["kind"] == "Service")
     listed = (port for spec in specs for port in spec.get("ports") or ())
     ports = {str(port.get(field)) for port in listed for field in ("port", "targetPort")}
@@ -213,17 +214,9 @@ def _is_static(metadata: Object) -> bool:
     return MIRROR in (metadata.get("annotations") or {}) or any(owner.get("kind") == "Node" for owner in owners)
 
 
-def _pod_spec(obj: Object) -> Object:
-    """Return the pod spec of a pod or a workload; empty for other objects."""
-    spec = obj.get("spec") or {}
-    if obj["kind"] == "CronJob":
-        spec = spec["jobTemplate"]["spec"]
-    return spec if obj["kind"] == "Pod" else (spec.get("template") or {}).get("spec") or {}
-
-
-def _numeric_label_keys(pod_spec: Object) -> Iterator[str]:
-    """Yield the label keys that a node affinity compares numerically."""
-    affinity = (pod_spec.get("affinity") or {}).get("nodeAffinity") or {}
+def _numeric_label_keys(obj: Object) -> Iterator[str]:
+    """Yield the label keys that the node affinity of a pod or a workload compares numerically."""
+    affinity = mapping_at(obj, *pod_spec_path(obj["kind"]), "affinity", "nodeAffinity")
     selector = affinity.get("requiredDuringSchedulingIgnoredDuringExecution") or {}
     preferred = affinity.get("preferredDuringSchedulingIgnoredDuringExecution") or ()
     terms = [*(selector.get("nodeSelectorTerms") or ()), *(term.get("preference") or {} for term in preferred)]

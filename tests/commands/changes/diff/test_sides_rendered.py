@@ -10,7 +10,7 @@ from typer.testing import CliRunner
 from gxsim.analysis.inputs.case import resolve_case
 from gxsim.cli import app
 from gxsim.commands.changes.diff.diff import diff
-from gxsim.commands.changes.review.source.sides import NamedSides
+from gxsim.commands.changes.review.source.sides import Sides
 from gxsim.commands.changes.review.suite.suite import load_case
 from gxsim.errors import ScenarioError
 from gxsim.loader.load_options import LoadOptions
@@ -77,7 +77,7 @@ def test_a_finding_names_the_edited_line_of_the_base(kubectl):
 @pytest.mark.slow
 def test_a_folder_that_a_kustomization_does_not_list_counts_where_it_is_given(kubectl):
     write_files({"kustomization.yaml": "resources: [web.yaml]\n", "web.yaml": WEB, "cluster/nodes.yaml": NODES})
-    sides = NamedSides(["."], [".", "cluster"]).load(load_side)
+    sides = Sides(["."], [".", "cluster"]).load(load_side)
     assert [any(one.kind == "Node" for one in side.objects) for side in (sides.old, sides.new)] == [False, True]
     assert any("not listed" in note.reason for note in sides.old.notes)
 
@@ -86,7 +86,7 @@ def test_a_folder_that_a_kustomization_does_not_list_counts_where_it_is_given(ku
 def test_the_files_of_an_unused_component_are_not_named_first(kubectl):
     write_files({"kustomization.yaml": "resources: [web.yaml]\n", "web.yaml": WEB, "forgotten.yaml": NODES}, "apps")
     write_files({"kustomization.yaml": "kind: Component\nresources: [a.yaml]\n", "a.yaml": NODES}, "apps/optional")
-    notes = (note for note in NamedSides("apps", "apps").load(load_side).new.notes if "not listed" in note.reason)
+    notes = (note for note in Sides("apps", "apps").load(load_side).new.notes if "not listed" in note.reason)
     assert [note.subject for note in notes if note.first] == ["apps/forgotten.yaml"]
 
 

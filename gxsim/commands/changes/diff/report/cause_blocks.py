@@ -55,7 +55,7 @@ class CauseBlock(NamedTuple):
 def list_cause_blocks(review: DiffResult) -> list[CauseBlock]:
     """Return a block for each cause of the errors and warnings of *review*, worst first."""
     problems = [finding for finding in order_findings(review.all_findings) if finding.needs_action]
-    if not (problems and review.acceptance):
+    if not problems:
         return []
     judge, fixes = review.acceptance.judge, list_fixes(review.fixes)
     mechanisms, changes = MechanismFinder(judge), {change.key: change for change in review.object_changes}

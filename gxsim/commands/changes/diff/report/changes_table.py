@@ -29,6 +29,7 @@ from gxsim.loader.objects.objects import pod_spec_path
 from gxsim.report.common.scheduler_reasons import short_refusal
 from gxsim.report.text.formatting import approximate_duration, listed
 from gxsim.report.text.grid import Cell, Grid, Heading, row
+from gxsim.util.grouping import group_by
 from gxsim.util.units import counted
 
 ACTIONS = {ChangeType.ADD: "Add", ChangeType.UPDATE: "Edit", ChangeType.REMOVE: "Remove"}  # colour is for severities
@@ -36,7 +37,7 @@ INDENT = "  "  # of the rows on the fields and findings of an object
 CHANGES_TABLE = "changes"
 MAX_ROWS = 14  # above this, each object shows fewer fields and findings
 MAX_LINE_LENGTH = 89  # of the second column
-MAX_REPEATS = 3  # more objects or findings of one sort are summed up
+MAX_REPEATS = 3  # more objects of one sort are summed up
 MAX_PLAIN_OBJECTS = 8  # the same limit for objects without findings
 MAX_NAMED = 3
 
@@ -79,9 +80,7 @@ def changes_grid(review: DiffResult, *, is_complete: bool) -> Grid:
 
 def _group_entries(review: DiffResult) -> list[list[ChangeRow]]:
     """Group the objects that have the same action and findings of the same rules and severities, worst first."""
-    consequences = defaultdict[Key | None, list[Finding]](list)
-    for finding in order_findings(review.all_findings):
-        consequences[finding.cause].append(finding)
+    consequences = group_by(order_findings(review.all_findings), lambda finding: finding.cause)
     changes = {change.key: change for change in review.object_changes}
     groups = defaultdict[object, list[ChangeRow]](list)
     for key in dict.fromkeys((*consequences, *changes)):
@@ -143,30 +142,15 @@ def format_field(kind: str, field: FieldChange) -> str:
 def _finding_rows(findings: Sequence[Finding], limit: int | None) -> Rows:
     """Return rows for the first *limit* findings and one that counts the rest. A single extra finding is shown too.
 
-    If *limit* is None, findings are shown in full, except for the repeats of one rule.
+    If *limit* is None, all findings are shown in full.
     """
-    if limit is None:
-        return _complete_rows(findings)
-    shown = findings if len(findings) <= limit + 1 else findings[:limit]
+    is_brief = limit is not None
+    shown = findings if limit is None or len(findings) <= limit + 1 else findings[:limit]
     # A Service and its quorum often share a name, and then read the same.
-    lines = dict.fromkeys((finding.severity, _consequence(finding, is_brief=True)) for finding in order_by_cause(shown))
+    lines = dict.fromkeys((item.severity, _consequence(item, is_brief=is_brief)) for item in order_by_cause(shown))
     rows = [row(LEVELS[severity], f"{INDENT}{text}") for severity, text in lines]
     if hidden := findings[len(shown) :]:
         rows.append(row(LEVELS[hidden[0].severity], Cell(f"{INDENT}and {count_severities(hidden)} more", "quiet")))
-    return rows
-
-
-def _complete_rows(findings: Sequence[Finding]) -> Rows:
-    by_rule = defaultdict[tuple[str, str], list[Finding]](list)
-    for finding in order_by_cause(findings):
-        by_rule[finding.severity, finding.rule].append(finding)
-    rows: Rows = []
-    for (severity, _), repeats in by_rule.items():
-        shown = repeats if len(repeats) <= MAX_REPEATS else repeats[: MAX_REPEATS - 1]
-        rows += [row(LEVELS[severity], f"{INDENT}{_consequence(finding, is_brief=False)}") for finding in shown]
-        if merged := repeats[len(shown) :]:
-            names = listed(list(dict.fromkeys(finding.object for finding in merged)), MAX_NAMED)
-            rows.append(row(LEVELS[severity], f"{INDENT}{len(merged)} more of this kind, for {names}"))
     return rows
 
 

@@ -58,13 +58,9 @@ def format_comment(answer: Answer, namespace: str = "", acceptance: str = "") ->
 
 def _choose_open_foot(foot: Foot, *, has_blocks: bool) -> Foot:
     """Return the sentences of *foot* that are not folded. Without blocks, they say what an OK rests on."""
-    if not has_blocks:
-        return Foot(checked=foot.checked[:2], not_checked=foot.not_checked[:2]) + _select_essential(foot)
-    return _select_essential(foot)
-
-
-def _select_essential(foot: Foot) -> Foot:
-    return Foot(findings=foot.findings) + replace(foot, next_step=None).select(lambda text: isinstance(text, Essential))
+    essential = replace(foot, next_step=None).select(lambda text: isinstance(text, Essential))
+    grounds = Foot() if has_blocks else Foot(checked=foot.checked[:2], not_checked=foot.not_checked[:2])
+    return grounds + Foot(findings=foot.findings) + essential
 
 
 def _with_place_in_title(block: Block) -> Block:

@@ -2,6 +2,7 @@
 
 from collections import Counter
 from collections.abc import Iterable, Iterator
+from typing import Any
 
 import numpy as np
 
@@ -27,6 +28,13 @@ from gxsim.util.units import counted, human_bytes, human_cpu, listed
 MIN_MONTHLY_INCREASE = 0.005  # smaller amounts would print as 0.00
 
 
+def _warning(rule: str, states: tuple[str, str], summary: str, message: str = "", **fields: Any) -> Finding:
+    """Build a warning on the cluster with the *states* before and after. Its *message* defaults to the *summary*."""
+    before, after = states
+    fields |= {"before": before, "after": after, "message": message or summary, "summary": summary}
+    return Finding(object=CLUSTER, rule=rule, severity=WARNING, **fields)
+
+
 def nodes_with_more_pending(survival: Table[SurvivalChangeRow]) -> list[str]:
     """List the nodes whose failure leaves more pods Pending than before, according to the table ``survival``."""
     return [row.node_lost for row in survival.records() if (row.new_pending or 0) > (row.old_pending or 0)]
@@ -46,19 +54,9 @@ def capacity_findings(change: ReviewedChange, survival: Table[SurvivalChangeRow]
         nodes = [worst, *nodes_with_more_pending(survival)]
         fix = change.new.propose_for_failures(nodes)
     if parts:
-        text = "; ".join(parts)
-        yield Finding(
-            object=CLUSTER,
-            rule="capacity",
-            severity=WARNING,
-            before=str(old),
-            after=str(new),
-            message=text,
-            summary=parts[-1],
-            fix=fix,
-            # otherwise a node would be blamed
-            cause=_grown_workload(change) if increases and change.changes_nodes else None,
-        )
+        # Without this cause, a node would be blamed.
+        cause = _grown_workload(change) if increases and change.changes_nodes else None
+        yield _warning("capacity", (str(old), str(new)), parts[-1], "; ".join(parts), fix=fix, cause=cause)
 
 
 def _grown_workload(change: ReviewedChange) -> Key | None:
@@ -108,17 +106,9 @@ def review_headroom(change: ReviewedChange) -> tuple[list[Finding], str]:
     text = f"headroom goes from {old} to {new} more pods {pod.size}, and with one node down from {old_n1} to {new_n1}"
     if new >= old and new_n1 >= old_n1:
         return [], "" if (new, new_n1) == (old, old_n1) else f"The {text}"
-    finding = Finding(
-        object=CLUSTER,
-        rule="headroom",
-        severity=WARNING,
-        before=f"{old} (N-1: {old_n1})",
-        after=f"{new} (N-1: {new_n1})",
-        message=text,
-        summary=text,
-        fix=Proposal(Remedy.LESS_HEADROOM, details={"pods": counted(new_n1, "more pod")}),
-    )
-    return [finding], ""
+    states = f"{old} (N-1: {old_n1})", f"{new} (N-1: {new_n1})"
+    fix = Proposal(Remedy.LESS_HEADROOM, details={"pods": counted(new_n1, "more pod")})
+    return [_warning("headroom", states, text, fix=fix)], ""
 
 
 def _active_pod_count(side: ClusterView) -> int:
@@ -169,7 +159,7 @@ def _node_cost_findings(old: Prices, new: Prices, *, added: Prices, removed: Pri
         before, after = (_money(monthly_cost(side.values()), added.values()) for side in (old, new))
         text = f"node cost rises by {_money(increase, added.values())} a month"
         total = "" if "unknown" in (before, after) else f" ({before} → {after})"
-        yield _cost_finding(text, total, (before, after), cause=("Node", "", min(added)))
+        yield _warning("cost", (before, after), text, text + total, cause=("Node", "", min(added)))
 
 
 def _request_cost_findings(change: ReviewedChange, prices: list[Price | None]) -> Iterator[Finding]:
@@ -182,26 +172,8 @@ def _request_cost_findings(change: ReviewedChange, prices: list[Price | None]) -
     )
     if new - old >= MIN_MONTHLY_INCREASE:
         text = f"the cost of requests rises by {_money(new - old, prices)} a month"
-        yield _cost_finding(
-            text, f" (all nodes cost {_money(total, prices)})", (_money(old, prices), _money(new, prices))
-        )
-
-
-def _cost_finding(summary: str, detail: str, states: tuple[str, str], cause: Key | None = None) -> Finding:
-    """Build the cost warning, whose message is *summary* followed by *detail*.
-
-    *states* are the values before and after.
-    """
-    return Finding(
-        object=CLUSTER,
-        rule="cost",
-        severity=WARNING,
-        before=states[0],
-        after=states[1],
-        message=summary + detail,
-        summary=summary,
-        cause=cause,
-    )
+        states = _money(old, prices), _money(new, prices)
+        yield _warning("cost", states, text, f"{text} (all nodes cost {_money(total, prices)})")
 
 
 def _price_notes(prices: list[Price | None], *, is_reported: bool) -> Iterator[Note]:

@@ -52,9 +52,8 @@ def control_plane_findings(change: ReviewedChange) -> Iterator[Finding]:
         text = "no control-plane node is left"
         if after:
             text = "the remaining nodes cannot run the control plane"
-        yield replace(
-            _finding(NODE, cause, f"{text} (was {counted(len(before), 'node')})", text), effect=Verdict.PERMANENT_OUTAGE
-        )
+        finding = _finding(NODE, cause, f"{text} (was {counted(len(before), 'node')})", text)
+        yield replace(finding, effect=Verdict.PERMANENT_OUTAGE)
         return
     old, new = _critical_domains(change.old), _critical_domains(change.new)
     for kind in (NODE, ZONE):

@@ -18,11 +18,10 @@ from numpy.typing import NDArray
 
 from gxsim.analysis.base.runs.failures import Failure, FailureKey, FailureKind
 from gxsim.analysis.base.runs.work_budget import DEFAULT_WORK, WORK_PER_PENDING_POD, WorkBudget
-from gxsim.analysis.failures.outage.failure_sweep import FailureSweep
 from gxsim.analysis.fit.outcomes import nodes_out_of_memory
 from gxsim.analysis.fit.utilisation.meter import has_requests
 from gxsim.commands.changes.diff.rules.control_plane import control_plane_leader, control_plane_node_names
-from gxsim.commands.changes.diff.rules.edit_reach import EditReach, find_edited_applications
+from gxsim.commands.changes.diff.rules.edit_reach import find_edited_applications
 from gxsim.commands.changes.review.base.change import ClusterView, ReviewedChange
 from gxsim.commands.changes.review.base.next_pod import FreeSlots
 from gxsim.commands.changes.review.base.shortfalls import Shortfall
@@ -89,19 +88,11 @@ class ChangeScope:
     def keeps_leader(self) -> bool:
         return self.leader == control_plane_leader(self.change.restarted)
 
-    @property
-    def is_local(self) -> bool:
-        """True if the change edits only applications, so that some node failures may be out of its reach."""
-        return self._edited_applications is not None
-
-    def find_reach(self, old: FailureSweep, new: FailureSweep) -> EditReach:
-        """Return the reach of a change that ``is_local``, between the clusters that *old* and *new* evaluate."""
-        assert self._edited_applications is not None
-        return EditReach(self._edited_applications | self.related, old, new)
-
     @cached_property
-    def _edited_applications(self) -> set[Key] | None:
-        return None if self._affects_all else find_edited_applications(self.change)
+    def applications(self) -> set[Key] | None:
+        """The edited and related workloads, or None unless the change edits only applications."""
+        edited = None if self._affects_all else find_edited_applications(self.change)
+        return None if edited is None else edited | self.related
 
     def rate_failures(self) -> dict[FailureKey, Suspicion]:
         """Return the new side's nodes and zones whose failure may be worse than before, most likely first."""

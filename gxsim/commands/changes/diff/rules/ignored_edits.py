@@ -14,7 +14,7 @@ from gxsim.commands.changes.review.base.change import ReviewedChange
 from gxsim.commands.changes.review.base.edits import differing_path
 from gxsim.commands.changes.review.base.pdb_status import PDB_KIND
 from gxsim.commands.changes.review.findings import WARNING, Finding, Key, qualified_name
-from gxsim.commands.changes.review.source.sides import ChangeInputs
+from gxsim.commands.changes.review.source.both_sides import ChangeInputs
 from gxsim.loader.case import Case
 from gxsim.loader.files.documents import Document, describe_document, value_at
 from gxsim.loader.objects.hooks import HOOKS, is_deploy_hook

@@ -40,11 +40,6 @@ class MemoryCut(NamedTuple):
         """The namespace and name of the workload."""
         return qualified_name(self.key)
 
-    @property
-    def is_below_request(self) -> bool:
-        """True if the old manifest expected the container to need more than it may now use."""
-        return self.limit_bytes < self.old_request_bytes
-
 
 def measured_findings(change: ReviewedChange) -> Iterator[Finding]:
     """Report lowered memory limits, HPAs that memory now drives higher, and probes that now allow less time."""
@@ -97,7 +92,7 @@ def find_unmeasured_cuts(change: ReviewedChange) -> Iterator[MemoryCut]:
 def notes_on_memory_cuts(cuts: Iterable[MemoryCut]) -> Iterator[Note]:
     """Yield a gap for each of *cuts* below the old request. Only usage can show that the pods still fit."""
     for cut in cuts:
-        if cut.is_below_request:
+        if cut.limit_bytes < cut.old_request_bytes:
             ref = ObjectRef(*cut.key)
             cause = f"{human_bytes(cut.limit_bytes)}, below its old request of {human_bytes(cut.old_request_bytes)}"
             gap = Gap((ref,), GapReason.UNMEASURED_LIMIT, cause)

@@ -55,11 +55,10 @@ class PodSecurityView:
     def templates(self) -> dict[Key, PodTemplate]:
         """The template of each bare pod, hook and unfinished workload's next pod, including what webhooks add."""
         state = self.side.state
-        owners = ((row, owner) for row, owner in enumerate(state.owners) if not owner.workload.finished)
         templates = {
-            owner.full_key: apply_webhook_mutations(state, row, owner.workload.template)
-            for row, owner in owners
-            if self.side.workloads.get(owner.full_key) is owner
+            key: apply_webhook_mutations(state, self.side.owner_rows[key], owner.workload.template)
+            for key, owner in self.side.workloads.items()
+            if not owner.workload.finished
         }
         templates |= {key: hook.template for key, hook in self.side.hooks.items()}
         bare = (pod for pod in self.cluster.pods if not (pod.owner or pod.static))

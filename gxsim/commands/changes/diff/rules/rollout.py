@@ -1,6 +1,5 @@
 """Report what goes wrong while a change rolls out, beyond what a plain restart of the same pods would cause."""
 
-from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from enum import IntEnum
@@ -57,6 +56,7 @@ from gxsim.simulation.dependencies.graph import (
     service_vertex,
 )
 from gxsim.simulation.reasons import brief_text
+from gxsim.util.grouping import group_by
 from gxsim.util.nested_fields import field_at
 from gxsim.util.units import counted, human_duration, listed
 
@@ -462,9 +462,7 @@ def classify_downtime(downtime_s: float) -> RolloutClass:
 
 def node_drift_findings(change: ReviewedChange) -> Iterator[Finding]:
     """Report the drifted nodes of each pool, and the pools whose drift cannot be simulated."""
-    by_pool = defaultdict[str, list[DriftedNodeRow]](list)
-    for row in list_drifted_nodes(change.rollout):
-        by_pool[row.pool].append(row)
+    by_pool = group_by(list_drifted_nodes(change.rollout), lambda row: row.pool)
     for name, rows in by_pool.items():
         yield from _simulated_drift_findings(change, name, rows)
     old_pools = {pool.name: pool for pool in change.sides.old.cluster.node_pools}

@@ -14,7 +14,7 @@ from gxsim.analysis.base.runs.work_budget import WORK_PER_DISPLACED_POD, WorkBud
 from gxsim.commands.changes.review.base.change import ReviewedChange, simulate_change
 from gxsim.commands.changes.review.base.next_pod import FreeSlots, NodeFilter, combine_filters
 from gxsim.commands.changes.review.findings import ERROR, WARNING, Finding, Key
-from gxsim.commands.changes.review.source.sides import ChangeInputs
+from gxsim.commands.changes.review.source.both_sides import ChangeInputs
 from gxsim.loader.case import Case
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.node import HOSTNAME, Node, zone_of

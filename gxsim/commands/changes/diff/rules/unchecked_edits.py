@@ -47,7 +47,7 @@ from gxsim.kube.datastores.container_settings import objects_in
 from gxsim.kube.decode.pods import decode_pod_template
 from gxsim.loader.apply.assumed_storage import find_assumed_static_volumes
 from gxsim.loader.apply.immutable_fields import PVC_KIND
-from gxsim.loader.apply.injection_notes import PendingInjection, find_pending_injections
+from gxsim.loader.apply.injection_notes import find_pending_injections
 from gxsim.loader.custom_resources.argo_rollouts import ROLLOUT, rollout_strategy
 from gxsim.loader.files.documents import Document, value_at
 from gxsim.loader.files.partial_objects import is_partial
@@ -104,16 +104,11 @@ def describe_unsimulated_edits(
             unknown = [*unknown, f"admission by Kueue queue {queue}"]
         if unknown:
             yield f"{subject} ({', '.join(unknown)})"
+    injections = find_pending_injections(change.old.state.cluster, change.new.state.cluster)
     sidecars = {
-        pending.workload.namespace
-        for pending in _find_pending_injections(change)
-        if not (pending.lacks_injector or change.has_assumed_nodes)
+        pending.workload.namespace for pending in injections if not (pending.lacks_injector or change.has_assumed_nodes)
     }
     yield from (f"the sidecars that pods in {namespace} get at their next restart" for namespace in sorted(sidecars))
-
-
-def _find_pending_injections(change: ReviewedChange) -> Iterator[PendingInjection]:
-    return find_pending_injections(change.old.state.cluster, change.new.state.cluster)
 
 
 def _adds_gateway_object(edit: ObjectEdit, kind: str) -> bool:
@@ -133,7 +128,9 @@ def describe_missing_input(change: ReviewedChange, missing: Sequence[Key]) -> It
     yield from (f"{PVC_KIND} {key}" for key in find_missing_hook_pvcs(change))
     yield from _describe_missing_patch_targets(change)
     yield from _describe_missing_hpa_targets(change)
-    yield from _describe_missing_injectors(change)
+    for pending in find_pending_injections(change.old.state.cluster, change.new.state.cluster):
+        if pending.lacks_injector:  # existing workloads now ask for its sidecar
+            yield f"an injector for the {pending.sidecar} in namespace {pending.workload.namespace}"
     for chart in change.sides.sources.unrendered_upgrades():
         yield f"the objects that chart {chart} reads with lookup"
     old, new = ([note for note in collect_notes(side.placed.case) if note.missing] for side in (change.old, change.new))
@@ -158,13 +155,6 @@ def _describe_assumed_input(change: ReviewedChange) -> Iterator[str]:
     yield from (f"{PVC_KIND} {claim.key}" for claim in new.claims if claim.assumed and claim.key not in known)
     for name, storage_class in sorted(find_assumed_static_volumes(new) - find_assumed_static_volumes(old)):
         yield f"a free PV of class {storage_class} for {name}"
-
-
-def _describe_missing_injectors(change: ReviewedChange) -> Iterator[str]:
-    """Yield the injectors whose sidecars existing workloads now ask for, and which the snapshot does not have."""
-    for pending in _find_pending_injections(change):
-        if pending.lacks_injector:
-            yield f"an injector for the {pending.sidecar} in namespace {pending.workload.namespace}"
 
 
 def _describe_missing_patch_targets(change: ReviewedChange) -> Iterator[str]:

@@ -31,7 +31,7 @@ from gxsim.commands.changes.review.findings import (
     qualified_name,
 )
 from gxsim.kube.kubelet.image_pulls import Images
-from gxsim.kube.state import PENDING, pod_workload_key
+from gxsim.kube.state import pod_workload_key
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.fit_error import CAPACITY_CONSTRAINTS, Constraint, FitError
 from gxsim.simulation.reasons import Reason, ReasonCode
@@ -46,8 +46,7 @@ def unready_findings(change: ReviewedChange) -> Iterator[Finding]:
     """Report each workload that stalls or gets more unready pods. Only a possible stall is a warning."""
     baseline = {row.workload.key: row for row in change.restart.unready}
     state = change.old.state
-    pending = (state.pod_active & (state.pod_node == PENDING)).nonzero()[0].tolist()
-    pending_before = Counter(pod_workload_key(state, pod) for pod in pending)
+    pending_before = Counter(pod_workload_key(state, pod) for pod in state.pending_pods())
     for row in change.rollout.unready:
         key = row.workload.key
         old, waiting = baseline.get(key), pending_before[qualified_name(key)]

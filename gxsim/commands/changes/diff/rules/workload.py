@@ -23,7 +23,6 @@ from gxsim.kube.controllers.admission.new_defaults import defaulting_context, wi
 from gxsim.kube.controllers.node.node_lifecycle import UNREACHABLE
 from gxsim.kube.controllers.node.taint_eviction import toleration_s
 from gxsim.loader.files.documents import Document
-from gxsim.loader.objects.hpa import KIND as AUTOSCALER
 from gxsim.loader.objects.hpa import KIND as HPA_KIND
 from gxsim.loader.objects.objects import pod_spec_path
 from gxsim.model.k8s.cluster import SCALABLE_KINDS
@@ -70,18 +69,14 @@ class WorkloadChange:
 
 def existing_workloads(change: ReviewedChange) -> Iterator[WorkloadChange]:
     """Yield the workloads that exist on both sides and that the change may affect."""
-    return (
-        WorkloadChange(change, key) for key in change.affected_workloads if change.old_key(key) in change.old.workloads
-    )
+    keys = (key for key in change.affected_workloads if change.old_key(key) in change.old.workloads)
+    return (WorkloadChange(change, key) for key in keys)
 
 
 def new_workloads(change: ReviewedChange) -> Iterator[WorkloadChange]:
     """Yield the workloads that the change adds, except those that replace one under another name."""
-    return (
-        WorkloadChange(change, key)
-        for key in change.affected_workloads
-        if change.old_key(key) not in change.old.workloads
-    )
+    keys = (key for key in change.affected_workloads if change.old_key(key) not in change.old.workloads)
+    return (WorkloadChange(change, key) for key in keys)
 
 
 def edited_workloads(change: ReviewedChange) -> Iterator[WorkloadChange]:
@@ -125,18 +120,18 @@ def _replica_findings(pair: WorkloadChange) -> Iterator[Finding]:
         finding = pair.finding("replicas", severity, (str(old), str(new)), text, path=("metadata",), cause=paused)
         yield replace(finding, fix=f"Remove or raise paused-replicas in {SCALED_OBJECT} {pair.key[1]}/{scaler}")
     elif new < old:
-        cause = pair.change.edits.first((AUTOSCALER, pair.key[1], hpa.name) for hpa in hpas if hpa)
+        cause = pair.change.edits.first((HPA_KIND, pair.key[1], hpa.name) for hpa in hpas if hpa)
         text = f"{old} → {new} {'minimum replicas' if hpas[1] else 'replicas'}"
         path = ("spec", "minReplicas" if cause else "replicas")
         yield pair.finding(
             "replicas", ERROR if new < 2 else WARNING, (str(old), str(new)), text, path=path, cause=cause
         )
     elif hpas[0] and hpas[1] and (max_replicas := hpas[1].max_replicas) < hpas[0].max_replicas:
-        states, cause = (str(hpas[0].max_replicas), str(max_replicas)), (AUTOSCALER, pair.key[1], hpas[1].name)
+        states, cause = (str(hpas[0].max_replicas), str(max_replicas)), (HPA_KIND, pair.key[1], hpas[1].name)
         text, path = f"{states[0]} → {max_replicas} maximum replicas", ("spec", "maxReplicas")
         yield pair.finding("replicas", WARNING, states, text, path=path, cause=cause)
     elif hpas[0] and not hpas[1] and new < hpas[0].max_replicas:
-        states, cause = (str(hpas[0].max_replicas), str(new)), (AUTOSCALER, pair.key[1], hpas[0].name)
+        states, cause = (str(hpas[0].max_replicas), str(new)), (HPA_KIND, pair.key[1], hpas[0].name)
         how = "is removed" if pair.change.edits.removes(cause) else "no longer scales it"
         text = f"{states[0]} → {new} maximum replicas"
         detail = f"HPA {cause[2]} {how}"

@@ -41,7 +41,7 @@ from gxsim.commands.changes.review.findings import (
     TargetMiss,
     qualified_name,
 )
-from gxsim.commands.changes.review.source.sides import ChangeInputs
+from gxsim.commands.changes.review.source.both_sides import ChangeInputs
 from gxsim.commands.changes.review.suite.acceptance import Acceptance, create_judge
 from gxsim.commands.changes.review.suite.downtimes import Observation, is_bounded, observe_judgement
 from gxsim.commands.changes.review.suite.expectation_rules import (
@@ -109,8 +109,8 @@ def review_suite(
     if (suite.has_targets or old_suite.has_targets) and not (is_equal and _has_same_rules(old_suite, suite)):
         old, new = _prepare_sides(as_loaded, old_suite, suite)
         has_error = any(item.severity == ERROR for item in (*map(acceptance.apply, findings), *judged))
-        if not has_error and _has_same_rules(old_suite, suite) and scope.is_local:
-            notes += _skip_unaffected_failures(scope, old, new)
+        if not has_error and _has_same_rules(old_suite, suite) and scope.applications is not None:
+            notes += _skip_unaffected_failures(scope.applications, old, new)
         comparison = TargetComparison(old, new)
         judged += (_locate(change, old_suite, suite, finding) for finding in comparison.findings())
         if not is_equal:
@@ -157,17 +157,21 @@ def _has_same_rules(old: Suite, new: Suite) -> bool:
     return (old.targets, old.default, old.exceptions) == (new.targets, new.default, new.exceptions)
 
 
-def _skip_unaffected_failures(scope: ChangeScope, old: AssessedSide, new: AssessedSide) -> list[Note]:
+def _skip_unaffected_failures(edited: set[Key], old: AssessedSide, new: AssessedSide) -> list[Note]:
     """Limit both sides to the failures that the answer needs, unless those show a finding. Return the notes on that."""
-    selection = FailureSelection(lambda: scope.find_reach(old.sweep, new.sweep))
+    selection = FailureSelection(lambda: EditReach(edited, old.sweep, new.sweep))
     new.select_nodes(selection.select_new)
     old.select_nodes(selection.select_same)
-    if new.survival and selection.skipped and TargetComparison(old, new).has_findings:
+    if not (new.survival and selection.skipped):
+        return []
+    if TargetComparison(old, new).has_findings:
         # A skipped failure may have been as bad before, or be the worst one now.
         new.select_nodes(None)
         old.select_nodes(None)
         return []
-    return list(selection.notes())
+    subject = f"the same outcome as before for {counted(len(selection.skipped), 'node failure')}"
+    reason = "not simulated, because the change cannot affect them; gxsim survive lists every outage"
+    return [Note(category=ASSUMED, subject=subject, reason=reason)]
 
 
 def _prepare_sides(sides: ChangeInputs, old_suite: Suite, suite: Suite) -> tuple[AssessedSide, AssessedSide]:
@@ -264,13 +268,6 @@ class FailureSelection:
     def select_same(self, search: DamageSearch, judge: Judge, nodes: Sequence[Failure]) -> list[Failure]:
         """Return the failures of *nodes* that ``select_new`` has selected."""
         return [failure for failure in nodes if failure.name not in self.skipped]
-
-    def notes(self) -> Iterator[Note]:
-        """Say how many failures were skipped, if any."""
-        if self.skipped:
-            subject = f"the same outcome as before for {counted(len(self.skipped), 'node failure')}"
-            reason = "not simulated, because the change cannot affect them; gxsim survive lists every outage"
-            yield Note(category=ASSUMED, subject=subject, reason=reason)
 
 
 class _SuiteStanding:

@@ -19,7 +19,7 @@ from gxsim.analysis.failures.targets.judge import Judge
 from gxsim.analysis.failures.targets.suite import Suite, Target
 from gxsim.commands.changes.review.base.change import ReviewedChange
 from gxsim.commands.changes.review.findings import LOOSER_SUITE, WARNING, FieldPath, Finding
-from gxsim.commands.changes.review.source.sides import ChangeInputs
+from gxsim.commands.changes.review.source.both_sides import ChangeInputs
 from gxsim.commands.changes.review.suite.acceptance import create_judge
 from gxsim.loader.objects.ingresses import find_routes
 from gxsim.loader.scenario.suites import SuiteFile
@@ -184,56 +184,26 @@ def _includes_name(pattern: str, other: str) -> bool:
     return pattern == other or (_is_decidable(pattern, other) and matches_name(pattern, other))
 
 
-def _widen_object(old: Accepted, new: Accepted) -> str:
-    return "" if _includes_name(old.object, new.object) else f"object {old.object} → {new.object}"
-
-
-def _widen_dependants(old: Accepted, new: Accepted) -> str:
-    added = [name for name in new.takes_down if not any(_includes_name(pattern, name) for pattern in old.takes_down)]
-    return f"takesDown gains {listed(added, 3)}" if added else ""
-
-
-def _widen_rule(old: Accepted, new: Accepted) -> str:
-    is_included = old.rule == new.rule if new.rule in EXPLICIT_RULES else _is_as_wide(old.rule, new.rule)
-    return "" if is_included else f"rule {old.rule} → {new.rule}"
-
-
-def _widen_failure(old: Accepted, new: Accepted) -> str:
-    return "" if old.failure in ("", new.failure) else f"failure {old.failure} → {new.failure or 'any'}"
-
-
-def _widen_downtime(old: Accepted, new: Accepted) -> str:
-    """Describe a higher limit. Only a limit of 0, or none, also accepts harm that has no duration."""
+def _describe_widenings(old: Accepted, new: Accepted) -> Iterator[str]:
+    """Describe each field in which the exception *new* accepts more than *old*."""
+    if not _includes_name(old.object, new.object):
+        yield f"object {old.object} → {new.object}"
+    includes_rule = old.rule == new.rule if new.rule in EXPLICIT_RULES else _is_as_wide(old.rule, new.rule)
+    if not includes_rule:
+        yield f"rule {old.rule} → {new.rule}"
+    if old.failure not in ("", new.failure):
+        yield f"failure {old.failure} → {new.failure or 'any'}"
+    # Only a limit of 0, or none, also accepts harm that has no duration.
     old_s, new_s = old.max_downtime_s, new.max_downtime_s
-    if old_s is None or old_s == new_s or (new_s and new_s < old_s):
-        return ""
-    return f"maxDowntime {human_duration(old_s)} → {'no limit' if new_s is None else human_duration(new_s)}"
-
-
-def _widen_indirect(old: Accepted, new: Accepted) -> str:
-    return "indirect true → false" if old.indirect and not new.indirect else ""
-
-
-def _prolong(old: Accepted, new: Accepted) -> str:
-    is_later = date.fromisoformat(new.last_day) > date.fromisoformat(old.last_day)
-    return f"lastDay {old.last_day} → {new.last_day}" if is_later else ""
-
-
-# For each field of an exception, a function that says how the second version accepts more, or returns "".
-EXCEPTION_FIELDS: Mapping[str, Callable[[Accepted, Accepted], str]] = {
-    "object": _widen_object,
-    "rule": _widen_rule,
-    "failure": _widen_failure,
-    "max_downtime_s": _widen_downtime,
-    "indirect": _widen_indirect,
-    "takes_down": _widen_dependants,
-    "last_day": _prolong,
-}
-
-
-def _list_widenings(old: Accepted, new: Accepted) -> list[str]:
-    descriptions = (describe(old, new) for describe in EXCEPTION_FIELDS.values())
-    return [text for text in descriptions if text]
+    if old_s is not None and old_s != new_s and not (new_s and new_s < old_s):
+        yield f"maxDowntime {human_duration(old_s)} → {'no limit' if new_s is None else human_duration(new_s)}"
+    if old.indirect and not new.indirect:
+        yield "indirect true → false"
+    added = [name for name in new.takes_down if not any(_includes_name(pattern, name) for pattern in old.takes_down)]
+    if added:
+        yield f"takesDown gains {listed(added, 3)}"
+    if date.fromisoformat(new.last_day) > date.fromisoformat(old.last_day):
+        yield f"lastDay {old.last_day} → {new.last_day}"
 
 
 def _compare_exceptions(old: Suite, new: Suite) -> Iterator[Loosening]:
@@ -241,12 +211,14 @@ def _compare_exceptions(old: Suite, new: Suite) -> Iterator[Loosening]:
     replaced = [exception for exception in old.exceptions if exception not in new.exceptions]
     for file in new.files:
         for position, exception in enumerate(file.suite.exceptions):
-            if not all(_list_widenings(other, exception) for other in old.exceptions):
+            if not all(any(_describe_widenings(other, exception)) for other in old.exceptions):
                 continue
             path = ("exceptions", position)
             after = f"{exception.rule} of {exception.object} is accepted until {exception.last_day}"
-            versions = [other for other in replaced if not _widen_object(exception, other)]
-            if widenings := min((_list_widenings(other, exception) for other in versions), key=len, default=None):
+            versions = [other for other in replaced if _includes_name(exception.object, other.object)]
+            if widenings := min(
+                ([*_describe_widenings(other, exception)] for other in versions), key=len, default=None
+            ):
                 text = f"the exception for {exception.object} accepts more ({', '.join(widenings)})"
                 yield Loosening(file, path, "", after, text)
             else:

@@ -37,7 +37,7 @@ from gxsim.commands.changes.review.base.failure_causes import measure_causes
 from gxsim.commands.changes.review.base.selectable_pods import SelectablePods
 from gxsim.commands.changes.review.base.shortfalls import FailureShortfall, find_shortage
 from gxsim.commands.changes.review.findings import Key
-from gxsim.commands.changes.review.source.sides import ChangeInputs
+from gxsim.commands.changes.review.source.both_sides import ChangeInputs
 from gxsim.kube.apiserver.pod_references import find_absent_references, is_missing
 from gxsim.kube.apiserver.pod_security_enforcement import pod_security_denial
 from gxsim.kube.controllers.admission.sidecar_injection import inject_sidecars
@@ -53,6 +53,7 @@ from gxsim.simulation.dependencies.graph import Vertex
 from gxsim.simulation.dependencies.workloads import BATCH_KINDS
 from gxsim.simulation.faults.operations import RESTARTED_AT
 from gxsim.simulation.reasons import brief_text
+from gxsim.util.grouping import group_by
 from gxsim.util.nested_fields import field_at
 
 # Template fields that do not affect scheduling or runtime behaviour. Labels matter only if something selects them.
@@ -227,10 +228,7 @@ class ClusterView:
     @cached_property
     def workloads_by_namespace(self) -> dict[str, list[Owner]]:
         """The workloads of each namespace."""
-        owners: dict[str, list[Owner]] = {}
-        for owner in self.workloads.values():
-            owners.setdefault(owner.namespace, []).append(owner)
-        return owners
+        return dict(group_by(self.workloads.values(), lambda owner: owner.namespace))
 
     def owning_workloads(self, pods: Collection[int]) -> tuple[Key, ...]:
         """Return the distinct top-level workloads that own *pods* (row indices)."""

@@ -9,15 +9,15 @@ from msgspec import Struct
 
 from gxsim.commands.changes.review.file_line import NOWHERE, FileLine
 from gxsim.commands.changes.review.findings import FieldPath, Finding, Key
+from gxsim.commands.changes.review.source.both_sides import ChangeInputs
 from gxsim.commands.changes.review.source.drift import index_by_key
-from gxsim.commands.changes.review.source.sides import ChangeInputs
 from gxsim.loader.custom_resources.argo_rollouts import ROLLOUT, ROLLOUT_STRATEGY, rollout_strategy
 from gxsim.loader.custom_resources.generated import is_stand_in
 from gxsim.loader.files.documents import Document
 from gxsim.loader.objects.hooks import find_hook_key
 from gxsim.loader.objects.objects import WORKLOADS, pod_spec_path
 from gxsim.loader.usage.metrics import is_metrics
-from gxsim.util.nested_fields import field_at
+from gxsim.util.nested_fields import field_at, text_at
 
 # Edits of these kinds affect the pods of other objects, so the first one is blamed if a finding has no cause.
 WIDE_IMPACT_KINDS = ("Node", "ResourceQuota", "LimitRange", "PriorityClass", "PersistentVolume", "StorageClass")
@@ -241,6 +241,4 @@ def _named_differences(old: list[Any], new: list[Any], path: FieldPath) -> Itera
 
 
 def _scalar_text(value: Any) -> str:
-    if isinstance(value, bool):
-        return str(value).lower()
-    return str(value) if isinstance(value, str | int | float) else ""
+    return text_at(value) if isinstance(value, str | int | float) else ""

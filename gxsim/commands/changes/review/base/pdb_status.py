@@ -21,7 +21,7 @@ from gxsim.kube.controllers.disruption.pdb import (
     uses_controller_scale,
 )
 from gxsim.kube.controllers.operators.pdb_release import is_released_on_cordon
-from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owners
+from gxsim.kube.state import NO_OWNER, pod_top_owners
 from gxsim.model.k8s.cluster import SCALABLE_KINDS, PodDisruptionBudget
 from gxsim.simulation.dependencies.workloads import BATCH_KINDS
 from gxsim.util.units import listed
@@ -165,8 +165,10 @@ def _expected_pods(side: ClusterView, pdb: PodDisruptionBudget) -> tuple[int, st
     }
     replicas = sum(owner.replicas for owner in selected.values() if owner.kind in SCALABLE_KINDS)
     if uses_controller_scale(pdb):
-        status, daemons = compute_pdb_status(state, pdb), [] if state.nodes else _daemon_sets(state, set(selected))
-        failure = status.failure or find_scale_error(state, set(daemons), any_static=False)
+        status = compute_pdb_status(state, pdb)
+        # Without nodes, a DaemonSet has no pods yet. It gets them with the first node.
+        daemons = {side.owner_rows[key] for key in selected if key[0] == "DaemonSet" and not state.nodes}
+        failure = status.failure or find_scale_error(state, daemons, any_static=False)
         return max(status.expected_pods, replicas), failure
     covered = pod_top_owners(state)[
         state.pod_active & np.isin(state.pod_template, covered_templates(state, pdb))
@@ -176,8 +178,3 @@ def _expected_pods(side: ClusterView, pdb: PodDisruptionBudget) -> tuple[int, st
     return replicas + sum(
         key is None or key not in selected or key[0] not in SCALABLE_KINDS for key in long_running
     ), ""
-
-
-def _daemon_sets(state: ClusterState, keys: set[Key]) -> list[int]:
-    """Return the row indices of the DaemonSets among *keys*. They have pods as soon as there is a node."""
-    return [row for row, owner in enumerate(state.owners) if owner.kind == "DaemonSet" and owner.full_key in keys]

@@ -1,6 +1,5 @@
 """Report the releases that could not be rendered, so that ``check`` and ``diff`` never pass what they did not see."""
 
-from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from textwrap import shorten
@@ -10,6 +9,7 @@ from gxsim.commands.changes.review.file_line import FileLine
 from gxsim.commands.changes.review.findings import ERROR, UNRENDERED, Finding, Key, qualified_name
 from gxsim.loader.render.unrendered import Unrendered, UnrenderedCause
 from gxsim.model.base.notes import Note, NoteCode
+from gxsim.util.grouping import group_by
 from gxsim.util.units import listed
 
 MAX_NAMED_FILES = 3
@@ -18,10 +18,7 @@ MAX_ERROR_LENGTH = 240  # of a tool's error, outside -v
 
 def group_by_release(entries: Iterable[Unrendered]) -> dict[Key, list[Unrendered]]:
     """Group *entries* by their HelmRelease, Application or other release."""
-    releases = defaultdict[Key, list[Unrendered]](list)
-    for entry in entries:
-        releases[entry.key].append(entry)
-    return dict(releases)
+    return dict(group_by(entries, lambda entry: entry.key))
 
 
 def find_changed(old: Sequence[Unrendered], new: Sequence[Unrendered]) -> list[Unrendered]:

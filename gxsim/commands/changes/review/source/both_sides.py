@@ -3,20 +3,26 @@
 import re
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
-from dataclasses import replace
+from contextlib import AbstractContextManager, contextmanager, suppress
+from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import NamedTuple, Protocol
+from typing import Protocol
 
 from gxsim.analysis.inputs.case import Input
+from gxsim.analysis.inputs.edit import WITH_SOURCE
+from gxsim.commands.changes.review.file_line import NOWHERE, FileLine
+from gxsim.commands.changes.review.findings import FieldPath
+from gxsim.commands.changes.review.source.drift import SnapshotDrift
 from gxsim.commands.changes.review.source.source_lines import RenderedSources
 from gxsim.errors import ScenarioError
 from gxsim.kube.apiserver.default_values import DEFAULT_NAMESPACE
 from gxsim.loader.apply.existing import with_existing_objects
 from gxsim.loader.case import Case
 from gxsim.loader.files.default_namespace import use_default_namespace
+from gxsim.loader.files.documents import Document
 from gxsim.loader.files.files import override_folders
 from gxsim.loader.files.skipped_files import record_skipped, skipped_files
+from gxsim.loader.nodes import cloned_nodes, node_shape
 from gxsim.loader.objects.unread_values import VariableOrigin, notes_on_unread_variables
 from gxsim.loader.render.namespaces import (
     infer_namespace,
@@ -29,13 +35,12 @@ from gxsim.loader.render.placeholders import (
     placeholder_note,
     prominent_assumption,
 )
-from gxsim.loader.render.rendering import (
-    folder_override,
-)
+from gxsim.loader.render.rendering import folder_override
 from gxsim.loader.render.unrendered import Unrendered, UnrenderedCause
 from gxsim.model.base.notes import LEFT_OUT, NO_EFFECT, Note, NoteCode
 
 Variables = Mapping[str, str] | None
+OPTION_SOURCES = (WITH_SOURCE, node_shape.SOURCE, cloned_nodes.CLONE_SOURCE)  # these name no file
 
 
 class SideLoader(Protocol):
@@ -46,13 +51,51 @@ class SideLoader(Protocol):
     ) -> Case: ...
 
 
-class LoadedSides(NamedTuple):
-    """Both sides, *notes* on how they were read, and the *repaired* releases, whose old version cannot be rendered."""
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ChangeInputs:
+    """The input before and after a change. Manifests beside a snapshot are rolled out on the *old* side only.
+
+    *file_names* maps files to the names shown in stored results; if the sides come from git, these are relative to the
+    repository root. *notes* say how the sides were read. *repaired* are the releases that render on the new side only.
+    """
 
     old: Case
     new: Case
-    notes: tuple[Note, ...]
-    repaired: tuple[Unrendered, ...]
+    file_names: Mapping[str, str] = field(default_factory=dict)
+    notes: tuple[Note, ...] = ()
+    drift: SnapshotDrift = field(default_factory=SnapshotDrift)
+    is_in_git: bool = False
+    sources: RenderedSources = field(default_factory=RenderedSources)
+    repaired: tuple[Unrendered, ...] = ()
+
+    def locate(self, document: Document, path: FieldPath) -> FileLine:
+        """Return the file and line of the field at *path* in a *document* of either side.
+
+        The line is None if unknown. A field that an option has set is located at its object, and an object that an
+        option has created has no file.
+        """
+        if document.file in OPTION_SOURCES:
+            return NOWHERE
+        if document.written_at(path)[0].file in OPTION_SOURCES:
+            path = ()
+        file, _, text = document.at(path).rpartition(":")
+        file, line = self.sources.locate(document, path) or (file, int(text))
+        return FileLine(self.displayed_name(file), line)
+
+    def find_deploy_unit(self, document: Document) -> object:
+        """Return a value that is equal for the new manifests of one release, chart or kustomization.
+
+        It is None for a plain manifest, of which it is unknown what is applied together with it.
+        """
+        if release := document.release or document.helm_release:
+            return release.cluster, release.ref
+        if rendering := self.sources.find_rendering(document):
+            return id(rendering)
+        return document.rendered_by or None
+
+    def displayed_name(self, file: str) -> str:
+        """Return the name under which findings show *file*."""
+        return self.file_names.get(file, file) if self.is_in_git or Path(file).is_absolute() else file
 
 
 def load_both_sides(
@@ -63,8 +106,8 @@ def load_both_sides(
     *,
     variables: Variables,
     asked: str,
-    naming_old: Callable[[], AbstractContextManager[None]] = nullcontext,
-) -> LoadedSides:
+    naming_old: Callable[[], AbstractContextManager[None]],
+) -> ChangeInputs:
     """Load both sides.
 
     Unset variables that an object needs get placeholder values. Manifests without a namespace get the one that a
@@ -122,7 +165,7 @@ def load_both_sides(
     reason = "the old version cannot be rendered, so its objects count as new"
     notes += [prominent_assumption(entry.subject, reason) for entry in repaired]
     before, after = replace(before, unrendered=old_gaps), replace(after, unrendered=new_gaps)
-    return LoadedSides(before, after, tuple(dict.fromkeys(notes)), repaired)
+    return ChangeInputs(old=before, new=after, notes=tuple(dict.fromkeys(notes)), sources=sources, repaired=repaired)
 
 
 def _gaps_only_in(gaps: Sequence[Unrendered], others: Sequence[Unrendered]) -> list[Unrendered]:

@@ -5,18 +5,16 @@ or kustomization. Any other untracked file is new. If the old side does not pars
 that repair it.
 """
 
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
-from dataclasses import dataclass, field, replace
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
+from dataclasses import replace
 from functools import cached_property, partial
 from pathlib import Path
 from typing import NamedTuple
 
 from gxsim.analysis.inputs.case import Input, Scheduler
-from gxsim.analysis.inputs.edit import WITH_SOURCE
-from gxsim.commands.changes.review.file_line import NOWHERE, FileLine
-from gxsim.commands.changes.review.findings import FieldPath
 from gxsim.commands.changes.review.source.both_sides import (
+    ChangeInputs,
     SideLoader,
     Variables,
     load_both_sides,
@@ -55,7 +53,6 @@ from gxsim.loader.files.fields import as_list
 from gxsim.loader.files.file_names import portable_names
 from gxsim.loader.files.files import KUSTOMIZATIONS, FolderOverride, nearest_file, override_folders
 from gxsim.loader.files.reader import read_documents
-from gxsim.loader.nodes import cloned_nodes, node_shape
 from gxsim.loader.render.chart_releases import (
     ReleaseOptions,
     check_releases,
@@ -86,56 +83,7 @@ from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.k8s.cluster import POD_REPLACING_KINDS
 from gxsim.util.memory_files import mounted
 
-BothUnrendered = tuple[tuple[Unrendered, ...], tuple[Unrendered, ...]]
 NO_RELEASES = ReleaseOptions()
-OPTION_SOURCES = (WITH_SOURCE, node_shape.SOURCE, cloned_nodes.CLONE_SOURCE)  # these name no file
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class ChangeInputs:
-    """The input before and after a change. Manifests beside a snapshot are rolled out on the *old* side only.
-
-    *file_names* maps files to the names shown in stored results; if the sides come from git, these are relative to the
-    repository root. *notes* say how the sides were read. *repaired* are the releases that render on the new side only.
-    """
-
-    old: Case
-    new: Case
-    file_names: Mapping[str, str]
-    notes: tuple[Note, ...] = ()
-    drift: SnapshotDrift = field(default_factory=SnapshotDrift)
-    is_in_git: bool = False
-    sources: RenderedSources = field(default_factory=RenderedSources)
-    repaired: tuple[Unrendered, ...] = ()
-
-    def locate(self, document: Document, path: FieldPath) -> FileLine:
-        """Return the file and line of the field at *path* in a *document* of either side.
-
-        The line is None if unknown. A field that an option has set is located at its object, and an object that an
-        option has created has no file.
-        """
-        if document.file in OPTION_SOURCES:
-            return NOWHERE
-        if document.written_at(path)[0].file in OPTION_SOURCES:
-            path = ()
-        file, _, text = document.at(path).rpartition(":")
-        file, line = self.sources.locate(document, path) or (file, int(text))
-        return FileLine(self.displayed_name(file), line)
-
-    def find_deploy_unit(self, document: Document) -> object:
-        """Return a value that is equal for the new manifests of one release, chart or kustomization.
-
-        It is None for a plain manifest, of which it is unknown what is applied together with it.
-        """
-        if release := document.release or document.helm_release:
-            return release.cluster, release.ref
-        if rendering := self.sources.find_rendering(document):
-            return id(rendering)
-        return document.rendered_by or None
-
-    def displayed_name(self, file: str) -> str:
-        """Return the name under which findings show *file*."""
-        return self.file_names.get(file, file) if self.is_in_git or Path(file).is_absolute() else file
 
 
 class RenderedSides(NamedTuple):
@@ -182,14 +130,14 @@ def open_sides(
                 require_reading(build_change_test(folders)),
             ):
                 if render is None:
-                    yield NamedSides(old, new, files, variables, releases)
+                    yield Sides(old, new, files, variables, releases)
                     return
                 if len(folders) < 2:
                     raise ScenarioError(Argument("render_command"), "needs folders as OLD and NEW")
                 output = render_sides(render, *folders)
                 old, new = [*_paths_of(old)[:-1], output.old.name], [*_paths_of(new)[:-1], output.new.name]
                 with mounted(output.old, output.new):
-                    yield NamedSides(old, new, files, variables, releases, output=output)
+                    yield Sides(old, new, files, variables, releases, output)
             return
         if new is not None or isinstance(old, Case):
             problem = "reads the old side from git; pass the files once, without NEW"
@@ -215,22 +163,8 @@ def _paths_of(side: Input) -> list[str | Path]:
     return [] if isinstance(side, Case) else [*as_list(side)]
 
 
-def _with_changed_files(sides: Sides, old: Case, new: Case, output: CommandOutput | None) -> tuple[Case, Case]:
-    """Return both cases with the changed files that their unrendered releases could read."""
-
-    def list_files(paths: Sequence[Path], case: Case) -> SideFiles:
-        read = [file for file, name in case.file_names.items() if name in case.digests]
-        return SideFiles(paths, [*read, *_files(sides.rendered.sources)], case.unrendered)
-
-    old_gaps, new_gaps = sides.account(list_files(sides.paths[0], old), list_files(sides.paths[1], new))
-    old_notes, new_notes = (
-        without_accounted_templates(case.notes, has_render_command=output is not None) for case in (old, new)
-    )
-    return replace(old, unrendered=old_gaps, notes=old_notes), replace(new, unrendered=new_gaps, notes=new_notes)
-
-
-class NamedSides:
-    """The *old* and *new* input as the user named them. Charts are rendered with *values*."""
+class Sides:
+    """The *old* and *new* input as the user named them, before they are loaded. Charts are rendered with *values*."""
 
     untracked: Sequence[Path] = ()  # the inputs that git does not track, and that are therefore used on both sides
 
@@ -241,15 +175,13 @@ class NamedSides:
         values: Sequence[Path] = (),
         variables: Variables = None,
         releases: ReleaseOptions = NO_RELEASES,
-        *,
         output: CommandOutput | None = None,
     ):
-        self._output = output
         self._old, self._new = (
             side if isinstance(side, Case) else [*map(to_render_folder, as_list(side))] for side in (old, new)
         )
-        self._old_paths, self._new_paths = ([] if isinstance(side, Case) else side for side in (self._old, self._new))
-        self._values, self.variables, self._releases = values, variables, releases
+        self._old_paths, self._new_paths = _paths_of(self._old), _paths_of(self._new)
+        self._values, self.variables, self._releases, self._output = values, variables, releases, output
 
     @property
     def paths(self) -> tuple[list[Path], list[Path]]:
@@ -259,21 +191,15 @@ class NamedSides:
     @cached_property
     def rendered(self) -> RenderedSides:
         """The charts and kustomizations among the inputs, rendered once. Raises ScenarioError."""
-        old, new, variables, releases = self._old_paths, self._new_paths, self.variables, self._releases
-        old_values, new_values = _split_values(self._values, [Path(path) for path in (*old[-1:], *new[-1:])])
-        check_tools(new, new_values)
-        old_cluster, new_cluster = (_capabilities(order, variables, releases) for order in ([old, new], [new, old]))
-        installed = render_all(old, old_values, releases.given, old_cluster, lambda _: True)
-        upgraded = render_all(new, new_values, releases.given, new_cluster, partial(_is_among, installed))
-        sources = RenderedSources(installed, upgraded)
-        _check_values(self._values, sources)
-        unused = [*find_unused_values(sources)]
-        return RenderedSides(sources, tuple(_finalise_charts(sources, old, releases, variables)), unused)
+        old_values, new_values = _split_values(self._values, [path for side in self.paths for path in side[-1:]])
+        check_tools(self._new_paths, new_values)
+        sources, notes = self._render_both(old_values, new_values)
+        return RenderedSides(sources, tuple(notes), [*find_unused_values(sources)])
 
-    def account(self, old: SideFiles, new: SideFiles) -> BothUnrendered:
+    def account(self, old: SideFiles, new: SideFiles) -> tuple[tuple[Unrendered, ...], tuple[Unrendered, ...]]:
         """Return what is unrendered on each side, with the changed files that it could read."""
         unused = () if self._values else self.rendered.unused_values
-        return account_for(compare_sides(old, new), old, new, unused_values=unused, output=self._output)
+        return account_for(self._list_changed(old, new), old, new, unused_values=unused, output=self._output)
 
     def find_old_versions(self, files: Sequence[Path]) -> list[Path]:
         """Return what the *files* of an option were before the change, without those that it adds."""
@@ -285,27 +211,64 @@ class NamedSides:
 
     def load(self, load: SideLoader) -> ChangeInputs:
         """Load both sides. Raises ScenarioError."""
-        sources, chart_notes, unused = self.rendered
-        before, after, notes, repaired = load_both_sides(
-            self._old, self._new, sources, load, variables=self.variables, asked=self._releases.namespace
-        )
-        before, after = _with_changed_files(self, before, after, self._output)
-        notes = (*notes_on_unused_values(unused, after.unrendered), *notes)
-        before, after = align_redactions(before, after), align_redactions(after, before)
+        sides = self._load_both(load)
+        old, new = align_redactions(sides.old, sides.new), align_redactions(sides.new, sides.old)
         drift = SnapshotDrift()
         if self._old_paths[1:] and self._new_paths[1:]:
-            before, after, drift = reconcile_with_snapshot(before, after)
-        files = [*before.file_names, *after.file_names, *_files(sources)]
+            old, new, drift = reconcile_with_snapshot(old, new)
+        files = [*old.file_names, *new.file_names, *_files(sides.sources)]
         names = portable_names(files, [*self._old_paths, *self._new_paths])
-        return ChangeInputs(
-            old=before,
-            new=after,
-            file_names=names,
-            notes=(*chart_notes, *notes),
-            drift=drift,
-            sources=sources,
-            repaired=repaired,
+        return replace(sides, old=old, new=new, drift=drift, file_names=names)
+
+    def _load_both(self, load: SideLoader) -> ChangeInputs:
+        """Load both sides as they are, without their drift and the names of their files."""
+        sources, chart_notes, unused = self.rendered
+        variables, asked = self.variables, self._releases.namespace
+        sides = load_both_sides(
+            self._old, self._new, sources, load, variables=variables, asked=asked, naming_old=self._naming_old
         )
+        old, new = self._with_changed_files(sides.old, sides.new)
+        on_values = notes_on_unused_values(unused, new.unrendered)
+        notes = (*chart_notes, *on_values, *self._notes_on_untracked(new), *sides.notes)
+        return replace(sides, old=old, new=new, notes=notes)
+
+    def _with_changed_files(self, old: Case, new: Case) -> tuple[Case, Case]:
+        """Return both cases with the changed files that their unrendered releases could read."""
+
+        def list_files(paths: Sequence[Path], case: Case) -> SideFiles:
+            read = [file for file, name in case.file_names.items() if name in case.digests]
+            return SideFiles(paths, [*read, *_files(self.rendered.sources)], case.unrendered)
+
+        old_gaps, new_gaps = self.account(list_files(self.paths[0], old), list_files(self.paths[1], new))
+        old_notes, new_notes = (
+            without_accounted_templates(case.notes, has_render_command=self._output is not None) for case in (old, new)
+        )
+        return replace(old, unrendered=old_gaps, notes=old_notes), replace(new, unrendered=new_gaps, notes=new_notes)
+
+    def _naming_old(self) -> AbstractContextManager[None]:
+        """Return a context in which errors name the old files as the user knows them."""
+        return nullcontext()
+
+    def _list_changed(self, old: SideFiles, new: SideFiles) -> Sequence[ChangedFile]:
+        return compare_sides(old, new)
+
+    def _notes_on_untracked(self, case: Case) -> Iterable[Note]:
+        return ()
+
+    def _render_both(
+        self, old_values: Sequence[Path], new_values: Sequence[Path]
+    ) -> tuple[RenderedSources, list[Note]]:
+        installed = self._render_old(old_values)
+        sources = RenderedSources(installed, self._render_new(new_values, installed))
+        return sources, _finalise_charts(sources, self._old_paths, self._values, self._releases, self.variables)
+
+    def _render_old(self, values: Sequence[Path]) -> list[Rendering]:
+        cluster = _capabilities([self._old_paths, self._new_paths], self.variables, self._releases)
+        return render_all(self._old_paths, values, self._releases.given, cluster, lambda _: True)
+
+    def _render_new(self, values: Sequence[Path], installed: Sequence[Rendering] = ()) -> list[Rendering]:
+        cluster = _capabilities([self._new_paths, self._old_paths], self.variables, self._releases)
+        return render_all(self._new_paths, values, self._releases.given, cluster, partial(_is_among, installed))
 
 
 def load_rendered_case(
@@ -319,8 +282,7 @@ def load_rendered_case(
     check_tools(paths, values)
     renderings = render_all(paths, values, releases.given, _capabilities([paths], None, releases))
     sources = RenderedSources(old=renderings)
-    _check_values(values, sources)
-    notes = _finalise_charts(sources, paths, releases, None)
+    notes = _finalise_charts(sources, paths, values, releases, None)
     if not renderings:
         return load(paths)
     make_deterministic(renderings)
@@ -379,14 +341,6 @@ def _read_beside_charts(paths: Sequence[str | Path], variables: Variables) -> li
     return []
 
 
-def _check_values(values: Sequence[Path], sources: RenderedSources) -> None:
-    """Raise ScenarioError if *values* files are given but neither side has a Helm chart."""
-    if values and not any(rendering.release for side in sources for rendering in side):
-        raise ScenarioError(
-            Argument("values", str(values[0])), "applies to Helm charts, but no folder has a Chart.yaml"
-        )
-
-
 def _files(sources: RenderedSources) -> list[str]:
     """List the source files of all charts and kustomizations of both sides."""
     renderings = (*sources.old, *sources.new)
@@ -398,12 +352,20 @@ def _files(sources: RenderedSources) -> list[str]:
 
 
 def _finalise_charts(
-    sources: RenderedSources, old: Sequence[str | Path], releases: ReleaseOptions, variables: Variables
+    sources: RenderedSources,
+    old: Sequence[str | Path],
+    values: Sequence[Path],
+    releases: ReleaseOptions,
+    variables: Variables,
 ) -> list[Note]:
     """Resolve the release of each chart, using any snapshot in *old*, and remove random differences between sides.
 
-    Returns notes on the chosen releases.
+    Returns notes on the chosen releases. Raises ScenarioError if there are *values* files, but no chart.
     """
+    if values and not any(rendering.release for side in sources for rendering in side):
+        raise ScenarioError(
+            Argument("values", str(values[0])), "applies to Helm charts, but no folder has a Chart.yaml"
+        )
     check_releases(releases.given, sources)
     live = list[Document]()
     if any(rendering.chart for side in sources for rendering in side):
@@ -416,18 +378,8 @@ def _finalise_charts(
     return notes
 
 
-@contextmanager
-def _named_by_commit(folder: Path, base: str) -> Iterator[None]:
-    """Rewrite errors so that files in the temporary *folder* are named as git does, such as ``main:apps/web.yaml``."""
-    try:
-        yield
-    except ScenarioError as error:
-        named = (name_by_commit(part, folder, base) if isinstance(part, str) else part for part in error.args)
-        raise ScenarioError(*named) from None
-
-
-class GitSides:
-    """The inputs of *tree* at the merge base of *base* and HEAD, and as they are now. Used like ``NamedSides``."""
+class GitSides(Sides):
+    """The inputs of *tree* at the merge base of *base* and HEAD, and as they are now."""
 
     def __init__(
         self,
@@ -443,89 +395,57 @@ class GitSides:
     ):
         if output:
             tree = tree._replace(old=[*tree.old, Path(output.old.name)], new=[*tree.new, Path(output.new.name)])
-        self._changed, self._output = changed, output
-        self._tree, self._values, self.variables, self._releases = tree, with_inputs(tree, values), variables, releases
-        self._given_values, self._naming_old = values, partial(_named_by_commit, tree.folder, base)
-        if missing := next((file for file in self._values.new if not file.is_file()), None):
+        super().__init__(tree.old, tree.new, values, variables, releases, output)
+        self._base, self._tree, self._values_tree, self._changed = base, tree, with_inputs(tree, values), changed
+        if missing := next((file for file in self._values_tree.new if not file.is_file()), None):
             raise ScenarioError(Argument("values", str(missing)), "no such file" + nearest_file(missing))
-        check_tools(tree.new, self._values.new)
+        check_tools(tree.new, self._values_tree.new)
         self._to_render = files_to_render(tree.new)
         self._files = [file for files in self._to_render.values() for file in files]
         ignored = [file for entry in self._to_render.items() for file in share_ignored(tree, *entry)]
-        self._notes = [*_notes_on_paths(tree, self._values), *resolve_dependencies(tree, self._files, ignored)]
+        self._notes = [*_notes_on_paths(tree, self._values_tree), *resolve_dependencies(tree, self._files, ignored)]
         if scheduler and isinstance(scheduler, str | Path):
             self._notes += _notes_on_scheduler(tree, Path(scheduler))
-        self.paths, self.untracked = (tree.old, tree.new), (*tree.shared, *self._values.shared, *ignored)
+        self.untracked = (*tree.shared, *self._values_tree.shared, *ignored)
 
     @cached_property
     def rendered(self) -> RenderedSides:
-        tree = self._tree
         with self._naming_old():
-            installed = self._render_old()
-            sources = RenderedSources(installed, self._render_new(installed))
-            _check_values(self._given_values, sources)
-            chart_notes = _finalise_charts(sources, tree.old, self._releases, self.variables)
-        unused = [*find_unused_values(sources, [(tree.folder, tree.top)])]
+            sources, chart_notes = self._render_both(self._values_tree.old, self._values_tree.new)
+        unused = [*find_unused_values(sources, [(self._tree.folder, self._tree.top)])]
         return RenderedSides(sources, (*self._notes, *chart_notes), unused)
-
-    def account(self, old: SideFiles, new: SideFiles) -> BothUnrendered:
-        unused = () if self._given_values else self.rendered.unused_values
-        return account_for(self._changed, old, new, unused_values=unused, output=self._output)
 
     def find_old_versions(self, files: Sequence[Path]) -> list[Path]:
         on_disk = [file for file in files if file.exists()]
         return [*with_inputs(self._tree, on_disk).old, *(file for file in files if file not in on_disk)]
 
     def load(self, load: SideLoader) -> ChangeInputs:
-        tree = self._tree
-        load_both = partial(
-            load_both_sides,
-            tree.old,
-            tree.new,
-            load=load,
-            variables=self.variables,
-            asked=self._releases.namespace,
-            naming_old=self._naming_old,
-        )
         try:
-            before, after, load_notes, repaired = load_both(self.rendered.sources)
+            sides = self._load_both(load)
         except ScenarioError:
             if not self._repair_old_side(load):
                 raise
             vars(self).pop("rendered", None)  # the old side has other files now
-            before, after, load_notes, repaired = load_both(self.rendered.sources)
-        sources, notes, unused = self.rendered
-        before, after = _with_changed_files(self, before, after, self._output)
-        before, after, drift = reconcile_with_snapshot(before, after)
+            sides = self._load_both(load)
+        old, new, drift = reconcile_with_snapshot(sides.old, sides.new)
         names = {
-            file: tree.relative_name(file) or name for case in (before, after) for file, name in case.file_names.items()
+            file: self._tree.relative_name(file) or name for file, name in {**old.file_names, **new.file_names}.items()
         }
-        names |= {file: tree.relative_name(file) or file for file in _files(sources)}
-        notes = (
-            *notes,
-            *notes_on_unused_values(unused, after.unrendered),
-            *self._notes_on_untracked(after),
-            *load_notes,
-        )
-        return ChangeInputs(
-            old=before,
-            new=after,
-            file_names=names,
-            notes=notes,
-            drift=drift,
-            is_in_git=True,
-            sources=sources,
-            repaired=repaired,
-        )
+        names |= {file: self._tree.relative_name(file) or file for file in _files(sides.sources)}
+        return replace(sides, old=old, new=new, drift=drift, file_names=names, is_in_git=True)
 
-    def _render_old(self) -> list[Rendering]:
-        cluster = _capabilities([self._tree.old, self._tree.new], self.variables, self._releases)
-        return render_all(self._tree.old, self._values.old, self._releases.given, cluster, lambda _: True)
+    @contextmanager
+    def _naming_old(self) -> Iterator[None]:
+        """Rewrite errors so that files of the old tree are named as git does, such as ``main:apps/web.yaml``."""
+        try:
+            yield
+        except ScenarioError as error:
+            folder, base = self._tree.folder, self._base
+            named = (name_by_commit(part, folder, base) if isinstance(part, str) else part for part in error.args)
+            raise ScenarioError(*named) from None
 
-    def _render_new(self, installed: Sequence[Rendering] = ()) -> list[Rendering]:
-        cluster = _capabilities([self._tree.new, self._tree.old], self.variables, self._releases)
-        is_installed = partial(_is_among, installed)
-        return render_all(self._tree.new, self._values.new, self._releases.given, cluster, is_installed)
+    def _list_changed(self, old: SideFiles, new: SideFiles) -> Sequence[ChangedFile]:
+        return self._changed
 
     def _repair_old_side(self, load: SideLoader) -> bool:
         """Replace old files that cannot be read with their new versions, and return True if that helps.
@@ -533,13 +453,13 @@ class GitSides:
         Raises ScenarioError if the new side cannot be read either.
         """
 
-        def read(paths: Sequence[Path], render: Callable[[], list[Rendering]], *, rolls_out: bool) -> None:
-            with override_folders(folder_override(render())):
-                load(paths, variables=self.variables, rolls_out=rolls_out)
+        def read_old() -> None:
+            with override_folders(folder_override(self._render_old(self._values_tree.old))):
+                load(self._tree.old, variables=self.variables)
 
-        read(self._tree.new, self._render_new, rolls_out=False)
-        files = _old_and_new_files(self._tree, self._values, self._files)
-        repairs = repair_base(self._tree, files, partial(read, self._tree.old, self._render_old, rolls_out=True))
+        with override_folders(folder_override(self._render_new(self._values_tree.new))):
+            load(self._tree.new, variables=self.variables, rolls_out=False)
+        repairs = repair_base(self._tree, _old_and_new_files(self._tree, self._values_tree, self._files), read_old)
         self._notes += repairs
         return bool(repairs)
 
@@ -553,9 +473,6 @@ class GitSides:
                 about=ABOUT_PLACEHOLDERS if hides_edits else "",
                 first=not _is_snapshot(case, path),
             )
-
-
-type Sides = NamedSides | GitSides  # the two sides of a change before they are loaded
 
 
 def _notes_on_paths(tree: BaseTree, values: BaseTree) -> Iterator[Note]:

@@ -60,7 +60,6 @@ from gxsim.report.text.formatting import approximate_duration, approximate_range
 from gxsim.report.text.grid import Cell, Grid, Heading, heading, row
 from gxsim.report.text.name_lists import current_name_lists
 from gxsim.report.text.table_drawing import draw_table
-from gxsim.simulation.dependencies.build import DNS_SERVICES
 from gxsim.simulation.reasons import Cause
 from gxsim.simulation.results.node_pools import uncertain_workloads
 from gxsim.util.sentences import Option, Sentence, gxsim_command
@@ -253,7 +252,7 @@ def _outages(result: WhatIf, difference: Difference, risks: Sequence[ChangeRisk]
         if unrecovered and not stake.is_permanent:  # that sets the verdict
             yield describe_outage(unrecovered.name, "permanently", [unrecovered])
     elif permanent:
-        yield f"takes down {_services_phrase(permanent)} permanently"
+        yield f"takes down {listed(permanent, 2)} permanently"
     elif interrupted := len({outage.service for outage in difference.outages}):
         yield f"interrupts {counted(interrupted, 'Service')}"
 
@@ -307,13 +306,6 @@ def _is_pending_uncertain(difference: Difference) -> bool:
     """Return True if every Pending pod may get a node from a pool that is not fully known."""
     refusals = difference.pool_refusals
     return bool(refusals and uncertain_workloads(refusals).issuperset(row.workload for row in refusals.records()))
-
-
-def _services_phrase(services: Sequence[str]) -> str:
-    """Return the name of a single Service, or the count of several."""
-    if len(services) == 1 and services[0] in DNS_SERVICES:
-        return "cluster DNS"
-    return join_names(services, 40) if len(services) == 1 else counted(len(services), "Service")
 
 
 def _summary_grid(all_findings: Iterable[Finding]) -> Grid:

@@ -3,6 +3,7 @@
 import pytest
 
 import gxsim
+from gxsim.commands.changes.diff.rules.edit_reach import EditReach
 from gxsim.commands.changes.diff.rules.failure_domains import ChangeScope
 from gxsim.errors import ScenarioError
 from tests.support import sampling
@@ -46,13 +47,13 @@ def test_diff_fails_if_survive_turns_red_and_passes_a_harmless_edit(seed):
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", SNAPSHOT_SEEDS)
 def test_diff_of_a_snapshot_fails_if_survive_turns_red_and_agrees_with_the_full_comparison(seed, monkeypatch):
-    reaches, find_reach = [], ChangeScope.find_reach
+    reaches = []
 
-    def record(scope, *sweeps):
-        reaches.append((find_reach(scope, *sweeps), *sweeps))
+    def record(edited, *sweeps):
+        reaches.append((EditReach(edited, *sweeps), *sweeps))
         return reaches[-1][0]
 
-    monkeypatch.setattr(ChangeScope, "find_reach", record)
+    monkeypatch.setattr("gxsim.commands.changes.diff.suite.change_review.EditReach", record)
     old, new = draw_snapshot_edit(seed)
     result = gxsim.diff(old, new)
     if passes_survive(old):
@@ -64,7 +65,7 @@ def test_diff_of_a_snapshot_fails_if_survive_turns_red_and_agrees_with_the_full_
                 was_s, now_s = (measure_downtimes_s(sweep, failure) for sweep in (before, after))
                 assert [name for name in now_s if now_s[name] > was_s.get(name, 0)] == []
 
-    monkeypatch.setattr(ChangeScope, "is_local", False)
+    monkeypatch.setattr(ChangeScope, "applications", None)
     full = gxsim.diff(old, new)
     assert (result.verdict, result.fails) == (full.verdict, full.fails)
     assert list(result.findings.rows()) == list(full.findings.rows())

@@ -27,11 +27,12 @@ def sized(request, limit):
 
 
 @pytest.mark.slow_variations
-@pytest.mark.parametrize(("limit", "cuts"), [("64Mi", [(64 * MEBIBYTE, 256 * MEBIBYTE)]), ("256Mi", [])])
-def test_a_limit_below_the_old_request_is_unknown_but_passes(limit, cuts):
-    result = review([sized("256Mi", "512Mi")], [sized("32Mi", limit)])
-    assert (result.verdict, result.fails) == (Verdict.UNKNOWN if cuts else Verdict.OK, False)
-    assert [(cut.limit_bytes, cut.old_request_bytes) for cut in result.cuts_below_request] == cuts
+@pytest.mark.parametrize(("limit_mib", "verdict"), [(64, Verdict.UNKNOWN), (256, Verdict.OK)])
+def test_a_limit_below_the_old_request_is_unknown_but_passes(limit_mib, verdict):
+    result = review([sized("256Mi", "512Mi")], [sized("32Mi", f"{limit_mib}Mi")])
+    assert (result.verdict, result.fails) == (verdict, False)
+    cuts = [(limit_mib * MEBIBYTE, 256 * MEBIBYTE)]
+    assert [(cut.limit_bytes, cut.old_request_bytes) for cut in result.memory_cuts] == cuts
 
 
 def export(labels, cpu, image="a:1"):

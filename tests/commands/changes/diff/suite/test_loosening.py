@@ -44,7 +44,7 @@ def compare(old, new):
     [
         (BenchSuite, {*loosening.SUITE_SETTINGS, *OTHER_SUITE_FIELDS}),
         (BenchCase, {*loosening.CASE_SETTINGS, *OTHER_CASE_FIELDS}),
-        (Accepted, {*loosening.EXCEPTION_FIELDS}),
+        (Accepted, {"object", "rule", "failure", "max_downtime_s", "indirect", "takes_down", "last_day"}),
     ],
 )
 def test_the_comparison_knows_every_field_of_a_suite(kind, compared):
