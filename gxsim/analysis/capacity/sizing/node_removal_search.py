@@ -227,52 +227,56 @@ class RemovalSearch:
         self._tight_failures: dict[tuple[Nodes, str], None] = {}
         self._revisions = [Revision.first(case, known_state=state)] if simulates else []  # by the number of removals
         self.case, self.costs, self.survive, self.ignored = case, costs, survive, ignored
-        self._removed, self._states = list[int](), {0: state}  # checkpoints, by the number of removed nodes
+        self.removed: list[int] = []
+        self.checkpoints = {0: state}  # by the number of removed nodes
         self.shortage: PendingPods | None = None
         self._describe_rejection, self.blocker = cache(_ReplacementAdmission(state).describe_rejection), ""
         self._next_pods = explain_next_pods(state, case.profile)
 
     @property
+    def state(self) -> ClusterState:
+        """The cluster without the nodes removed so far."""
+        return self.checkpoints[len(self.removed)]
+
+    @property
     def saved(self) -> float:
         """The total cost of the nodes removed so far."""
-        return float(self.costs[self._removed].sum())
+        return float(self.costs[self.removed].sum())
 
     @property
     def cost_left(self) -> float:
         """The total cost of the remaining nodes, or 1 if that is 0."""
         return float(self.costs.sum()) - self.saved or 1.0
 
-    def remove_nodes(self, nodes: Collection[int], max_saved: float) -> Iterator[tuple[int, ClusterState]]:
-        """Try to remove each of *nodes* without saving more than *max_saved*. Yield each success with its state."""
-        state = self._states[len(self._removed)]
+    def remove_nodes(self, nodes: Collection[int], max_saved: float) -> Iterator[int]:
+        """Try to remove each of *nodes* without saving more than *max_saved*, and yield those that go."""
+        state = self.state
         load = (state.requested / np.maximum(state.allocatable, 1))[:, [CPU, MEMORY]].max(axis=1)
         with_jobs = {state.node_index[name] for name in find_running_jobs(state, state.node_index)}
         ordered = sorted(nodes, key=lambda node: (-self.costs[node], node in with_jobs, load[node], -node))
         for batch in batched(ordered, max(1, len(nodes) // MAX_CHECKPOINTS), strict=False):
-            if removals := self._remove_batch(batch, max_saved):
-                self._states[len(self._removed)] = removals[-1][1]
-                yield from removals
+            count = len(self.removed)
+            after = self._remove_batch(batch, max_saved)
+            self.checkpoints[len(self.removed)] = after
+            yield from self.removed[count:]
 
-    def _remove_batch(self, nodes: Sequence[int], max_saved: float) -> list[tuple[int, ClusterState]]:
+    def _remove_batch(self, nodes: Sequence[int], max_saved: float) -> ClusterState:
         """Remove *nodes* with one check of the whole cluster at the end. If that fails, check after each node."""
-        count, shortage, blocker = len(self._removed), self.shortage, self.blocker
+        before, count, shortage, blocker = self.state, len(self.removed), self.shortage, self.blocker
         if len(nodes) > 1:
-            removals = list(self._remove_each(nodes, max_saved, is_provisional=True))
-            if not removals:
-                return removals
-            before, (_, after) = self._states[count], removals[-1]
+            after = self._remove_each(nodes, max_saved, is_provisional=True)
+            if after is before:
+                return before
             if not (self._find_shortage(after, self.survive) or self._describe_stuck_pod(before, after)):
-                return removals
-            del self._removed[count:], self._revisions[count + 1 :]
+                return after
+            del self.removed[count:], self._revisions[count + 1 :]
             self.shortage, self.blocker = shortage, blocker
-        return list(self._remove_each(nodes, max_saved))
+        return self._remove_each(nodes, max_saved)
 
-    def _remove_each(
-        self, nodes: Sequence[int], max_saved: float, *, is_provisional: bool = False
-    ) -> Iterator[tuple[int, ClusterState]]:
-        """Yield the removals that succeed. Provisional ones skip the checks of the whole cluster."""
+    def _remove_each(self, nodes: Sequence[int], max_saved: float, *, is_provisional: bool = False) -> ClusterState:
+        """Return the state without those of *nodes* that can go. Provisional removals skip whole-cluster checks."""
         survive = FailureTolerance() if is_provisional else self.survive
-        state, costs, removed, profile = self._states[len(self._removed)], self.costs, self._removed, self.case.profile
+        state, costs, removed, profile = self.state, self.costs, self.removed, self.case.profile
         for node in nodes:
             if self.saved + costs[node] > max_saved * COST_ROUNDING or not can_be_emptied(state, node):
                 continue
@@ -301,7 +305,7 @@ class RemovalSearch:
                 continue
             state, self.shortage = after, None
             removed.append(node)
-            yield node, state
+        return state
 
     def _find_shortage(self, state: ClusterState, survive: FailureTolerance) -> PendingPods | None:
         """Return pods that lack a node in *state*: after a failure to *survive*, or a tight one in its worst orders."""
@@ -346,9 +350,10 @@ class RemovalSearch:
 
         It steps back through the saved states, in growing strides once a costly check has rejected some.
         """
-        best = fallback or RemovalPlan([], self._states[0], None, None)
+        self._step_back(max(self.checkpoints))  # Ctrl-C can leave a batch unfinished.
+        best = fallback or RemovalPlan([], self.checkpoints[0], None, None)
         outcomes = {} if self._revisions else self._keep_needed_nodes()
-        counts = sorted(count for count in self._states if count >= len(best.nodes))
+        counts = sorted(count for count in self.checkpoints if count >= len(best.nodes))
         obstacle: Obstacle = self.shortage or self.blocker
         low, high, rejections = 0, len(counts), 0
         while high - low > 1:
@@ -371,41 +376,41 @@ class RemovalSearch:
         ``_check`` for the number of removals that remain.
         """
         stride = 1
-        while self._removed:
-            outcome = self._check(len(self._removed))
+        while self.removed:
+            outcome = self._check(len(self.removed))
             shortage = outcome.shortage if isinstance(outcome, _OrderObstacle) else outcome
             if not isinstance(shortage, PendingPods) or not (usable := self._list_usable_nodes(shortage)):
-                return {len(self._removed): outcome}
+                return {len(self.removed): outcome}
             self._take_back(usable[-stride:])
             self.shortage, stride = shortage, 2 * stride
         return {}
 
     def _list_usable_nodes(self, shortage: PendingPods) -> list[int]:
         """Return the removed nodes whose copy would take the first pod of *shortage*, in order of removal."""
-        state, nodes = trial_state(shortage.state), [self._states[0].nodes[node] for node in self._removed]
+        state, nodes = trial_state(shortage.state), [self.checkpoints[0].nodes[node] for node in self.removed]
         rows = add_copies(state, nodes, shortage.profile)
-        return list(compress(self._removed, Framework(state, shortage.profile).feasible(shortage.pods[0])[rows]))
+        return list(compress(self.removed, Framework(state, shortage.profile).feasible(shortage.pods[0])[rows]))
 
     def _take_back(self, nodes: Sequence[int]) -> None:
         """Undo the removal of *nodes*, and repeat the later removals as far as they still succeed."""
-        count = max(count for count in self._states if count <= self._removed.index(nodes[0]))
-        later = [node for node in self._removed[count:] if node not in nodes]
+        count = max(count for count in self.checkpoints if count <= self.removed.index(nodes[0]))
+        later = [node for node in self.removed[count:] if node not in nodes]
         self._step_back(count)
         for _ in self.remove_nodes(later, math.inf):
             pass
 
     def _step_back(self, count: int) -> None:
-        del self._removed[count:], self._revisions[count + 1 :]
-        self._states = {removed: state for removed, state in self._states.items() if removed <= count}
+        del self.removed[count:], self._revisions[count + 1 :]
+        self.checkpoints = {removed: state for removed, state in self.checkpoints.items() if removed <= count}
 
     def _check(self, count: int) -> RemovalPlan | Obstacle:
         """Return the plan with the first *count* removals, or what rules it out. The cheap checks come first."""
-        nodes, revision = self._removed[:count], self._revisions[count] if self._revisions else None
+        nodes, revision = self.removed[:count], self._revisions[count] if self._revisions else None
         if revision is None:
-            if obstacle := self._screen(self._states[count], has_capacity=True):
+            if obstacle := self._screen(self.checkpoints[count], has_capacity=True):
                 return obstacle
-            edits = parse_edits({"remove_node": [self._states[0].nodes[node].name for node in nodes]})
-            first = Revision.first(self.case, known_state=self._states[0])
+            edits = parse_edits({"remove_node": [self.checkpoints[0].nodes[node].name for node in nodes]})
+            first = Revision.first(self.case, known_state=self.checkpoints[0])
             revision = first.apply_edits([join_edits("remove nodes", edits)])
             if damage := _describe_drain_damage(revision):
                 return damage
@@ -422,7 +427,7 @@ class RemovalSearch:
 
     def _screen(self, state: ClusterState, *, has_capacity: bool = False) -> PendingPods | str | None:
         """Return what rules out *state* without a run: admission, a Multi-Attach error, a changed load or requests."""
-        initial = self._states[0]
+        initial = self.checkpoints[0]
         if problem := _describe_new_rejection(initial, state) or _describe_new_attach_error(initial, state):
             return problem
         if miss := self._guard.find_miss(state):
@@ -436,7 +441,7 @@ class RemovalSearch:
         count = len(plan.nodes)
         if not plan.violation or plan.violation.impact.effect not in (Effect.DOWN, Effect.AT_RISK):
             return plan
-        self._kept.add(self._removed[count])
+        self._kept.add(self.removed[count])
         self._step_back(count)
         self.shortage, self.blocker = None, plan.refusal
         for _ in self.remove_nodes(set(nodes) - self._kept - set(plan.nodes), max_saved):

@@ -60,13 +60,13 @@ class SizedCluster(NamedTuple):
 
 
 class DrainPass(NamedTuple):
-    """The ``nodes`` that one pass frees in a pool, in order, and its ``states``: the first, and one after each node.
+    """The ``nodes`` that one pass frees in a pool, in order, and the ``state`` without them.
 
     Of the nodes that stay, one has this ``shortage``, and one this other ``blocker``.
     """
 
     nodes: list[int]
-    states: list[ClusterState]
+    state: ClusterState
     shortage: PendingPods | None = None
     blocker: str = ""
 
@@ -114,10 +114,10 @@ class SurplusSearch:
         cluster, state = self.cluster, self.cluster.planned
         removed, withheld = set(cluster.removed), dict[str, DrainPass]()
         for pool in self._pools:
-            drains = DrainPass([], [state])
+            drains = DrainPass([], state)
             if self.hold:
-                drains = self._keep_safe(self._drain(state, [node for node in pool.nodes if node not in removed]))
-            withheld[pool.name], state = drains, drains.states[-1]
+                drains = self._drain_safely(state, [node for node in pool.nodes if node not in removed])
+            withheld[pool.name], state = drains, drains.state
         surpluses = []
         for pool in self._pools:
             first = withheld[pool.name]
@@ -132,7 +132,7 @@ class SurplusSearch:
         """Run the last pass for the pool of *surplus*."""
         profile = self.cluster.case.profile
         filters = tuple(name for name in enabled_filters(profile) if name in CAPACITY_FILTERS)
-        return self._drain(surplus.failover.states[-1], surplus.left, replace(profile, filters=filters))
+        return self._drain(surplus.failover.state, surplus.left, replace(profile, filters=filters))
 
     def explain_pinned(self, nodes: Sequence[int]) -> str:
         """Give the commonest reasons why some of *nodes* cannot go, each with the nodes that it applies to."""
@@ -145,6 +145,31 @@ class SurplusSearch:
 
     def _drain(self, state: ClusterState, nodes: Sequence[int], profile: SchedulerProfile | None = None) -> DrainPass:
         """Remove from *state* those of *nodes* that go if no failure must be survived."""
+        freed, search = self._search(state, nodes, profile)
+        return DrainPass(freed, search.state, search.shortage, search.blocker)
+
+    def _drain_safely(self, state: ClusterState, nodes: Sequence[int]) -> DrainPass:
+        """Drain *nodes* only as long as failures leave no more pods Pending than they do in the plan."""
+        freed, search = self._search(state, nodes)
+        counts = sorted(search.checkpoints)
+        safe, unsafe = 0, len(counts)  # positions in counts
+        while unsafe - safe > 1:
+            middle = (safe + unsafe) // 2
+            if self._count_pending(search.checkpoints[counts[middle]], self._pending_in_plan) <= self._pending_in_plan:
+                safe = middle
+            else:
+                unsafe = middle
+        drains = DrainPass(freed[: counts[safe]], search.checkpoints[counts[safe]])
+        # A large pool has several drains between two checkpoints, because a state for each would fill the memory.
+        if unsafe < len(counts) and (undecided := freed[counts[safe] : counts[unsafe] - 1]):
+            further = self._drain_safely(drains.state, undecided)
+            return DrainPass(drains.nodes + further.nodes, further.state)
+        return drains
+
+    def _search(
+        self, state: ClusterState, nodes: Sequence[int], profile: SchedulerProfile | None = None
+    ) -> tuple[list[int], RemovalSearch]:
+        """Return those of *nodes* that a search without failures frees, and the finished search."""
         cluster, rows = self.cluster, self.cluster.peak.node_index
         search = RemovalSearch(
             replace(cluster.case, profile=profile) if profile else cluster.case,
@@ -155,22 +180,7 @@ class SurplusSearch:
             guard=RemovalGuard(state, NO_RESERVES),
         )
         candidates = cluster.find_rows(state, [node for node in nodes if node not in self.pinned])
-        freed, states = [], [state]
-        for row, after in search.remove_nodes(candidates, math.inf):
-            freed.append(rows[state.nodes[row].name])
-            states.append(after)
-        return DrainPass(freed, states, search.shortage, search.blocker)
-
-    def _keep_safe(self, drains: DrainPass) -> DrainPass:
-        """Return as many of the first *drains* as leave no more pods Pending after failures than the plan does."""
-        safe, unsafe = 0, len(drains.states)  # numbers of removals
-        while unsafe - safe > 1:
-            count = (safe + unsafe) // 2
-            if self._count_pending(drains.states[count], self._pending_in_plan) <= self._pending_in_plan:
-                safe = count
-            else:
-                unsafe = count
-        return DrainPass(drains.nodes[:safe], drains.states[: safe + 1])
+        return [rows[state.nodes[row].name] for row in search.remove_nodes(candidates, math.inf)], search
 
     @cached_property
     def _pending_in_plan(self) -> Counter[str]:

@@ -82,7 +82,7 @@ def _build_rows(search: SurplusSearch, surplus: PoolSurplus) -> Iterator[NodeCou
     floor = compute_floor(cluster.planned, cluster.find_rows(cluster.planned, planned))
     unruled = search.drain_without_rules(surplus)
     left = [node for node in surplus.left if node not in unruled.nodes]
-    pinned = _count_pinned(search, unruled.states[-1], left) - max(1, math.ceil(floor.with_daemons))
+    pinned = _count_pinned(search, unruled.state, left) - max(1, math.ceil(floor.with_daemons))
     # Without a failure to survive, nodes that drain are only the price of the order in which pods were placed.
     found = {
         CountReason.FAILURE: len(surplus.failover.nodes) if any(cluster.survive) else 0,
@@ -129,7 +129,7 @@ def _explain_constraints(search: SurplusSearch, surplus: PoolSurplus, unruled: D
     """Name the rule that kept a node which drains without rules, and the nodes that cannot go."""
     cluster, failover, reasons = search.cluster, surplus.failover, []
     if unruled.nodes and failover.shortage:
-        finder = LimitFinder(failover.states[-1], cluster.case.profile, cluster.survive, cluster.ignored)
+        finder = LimitFinder(failover.state, cluster.case.profile, cluster.survive, cluster.ignored)
         if (limit := finder.for_shortage(failover.shortage)) and limit.violation:
             reasons.append(f"{constraint_label(limit.violation)} of {limit.workload}")
     reasons.append(search.explain_pinned(surplus.left))
@@ -186,7 +186,7 @@ class _IdleSplitter:
 
     def _find_fullest(self) -> tuple[str, float]:
         """Return the most requested resource of the nodes that are left, and its share."""
-        state = self._surplus.failover.states[-1]
+        state = self._surplus.failover.state
         is_selected = np.zeros(len(state.nodes), bool)
         is_selected[self._search.cluster.find_rows(state, self._surplus.left)] = True
         shares = requested_shares(state, is_selected)

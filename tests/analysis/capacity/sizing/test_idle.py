@@ -3,6 +3,7 @@
 import pytest
 
 import gxsim
+from gxsim.analysis.capacity.sizing import node_removal_search
 from gxsim.commands.report.render import render
 from tests.support import builders as b
 from tests.support.answers import assert_fits_screen, grid_rows, screen
@@ -84,6 +85,15 @@ def test_a_shortage_in_one_pool_withholds_the_saving_of_another(tmp_path, object
     assert (parts["web", "withheld"], parts["web", "failover"]) == ((1, 292), (1, 146))
     assert parts["batch", "stranded"] == (None, 292)
     assert "shop/batch" in next(row["why"] for row in result.idle.rows() if row["part"] == "withheld" and row["nodes"])
+
+
+@pytest.mark.parametrize("checkpoints", [2, 40])
+def test_the_withheld_nodes_are_exact_between_two_checkpoints(tmp_path, monkeypatch, checkpoints):
+    monkeypatch.setattr(node_removal_search, "MAX_CHECKPOINTS", checkpoints)
+    web = [*build_pool("web", [4, 2, 2, 2, 2, 2, 2]), *build_app("web", [1, 2], "500m", "1Gi")]
+    batch = [*build_pool("batch", [4, 4]), *build_app("batch", [0, 1], "3", "2Gi")]
+    parts = read_parts(size(tmp_path, [*web, *batch]))
+    assert (parts["web", "withheld"], parts["web", "failover"]) == ((5, 876), (1, 146))
 
 
 @pytest.mark.slow

@@ -37,7 +37,7 @@ def test_a_node_that_a_failure_needs_does_not_end_a_long_search(monkeypatch):
     search = RemovalSearch(
         case, state, costs, FailureTolerance(nodes=1), (), unsafe={}, simulates=False, verifier=None, guard=guard
     )
-    assert [node for node, _ in search.remove_nodes([spare, small], math.inf)] == [small]
+    assert list(search.remove_nodes([spare, small], math.inf)) == [small]
 
 
 @pytest.mark.parametrize(("cpu", "removed"), [("6", ["small"]), ("1", ["large", "small"])])
@@ -49,7 +49,7 @@ def test_a_long_search_keeps_the_node_that_an_idle_workload_needs(monkeypatch, c
     guard, costs = RemovalGuard(state, NO_RESERVES), np.array([node.allocatable["cpu"] for node in state.nodes], float)
     search = RemovalSearch(case, state, costs, FailureTolerance(), (), guard=guard)
     removals = search.remove_nodes([state.node_index["large"], state.node_index["small"]], math.inf)
-    assert [state.nodes[node].name for node, _ in removals] == removed
+    assert [state.nodes[node].name for node in removals] == removed
 
 
 @pytest.mark.parametrize(("filler_cpu", "removed"), [("3", ["cheap"]), ("500m", ["cheap", "dear"])])
@@ -66,3 +66,20 @@ def test_a_node_that_some_order_needs_does_not_keep_those_of_other_pools(monkeyp
         objects += b.running(b.deployment(f"shop/{name}", cpu=cpu, pod_spec=in_pool), [node])
     rows = gxsim.size(b.snapshot(*objects), survive="node").rows_of("remove")
     assert sorted({row["shape"].partition("-")[0] for row in rows}) == removed
+
+
+def test_an_interrupt_between_two_checkpoints_keeps_the_removals_of_the_last(monkeypatch):
+    monkeypatch.setattr(node_removal_search, "DRAIN_WORK", 0)
+    monkeypatch.setattr(node_removal_search, "MAX_CHECKPOINTS", 3)
+    delete_node = node_removal_search._delete_node
+
+    def interrupt_once(state, node):
+        if np.count_nonzero(state.node_exists) == 3:  # The fourth removal is the second of its batch.
+            monkeypatch.setattr(node_removal_search, "_delete_node", delete_node)
+            raise KeyboardInterrupt
+        return delete_node(state, node)
+
+    monkeypatch.setattr(node_removal_search, "_delete_node", interrupt_once)
+    nodes = [b.node(f"n{cpu}", cpu=str(cpu)) for cpu in range(2, 8)]
+    result = gxsim.size(b.snapshot(*nodes, *b.running(b.deployment("shop/web", cpu="1"), ["n2"])), survive="node=0")
+    assert len(result.rows_of("remove")) == 2
