@@ -3,6 +3,7 @@
 import re
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import partial
 from typing import NamedTuple
 
 from gxsim.commands.studies.audit.quantities import ValueKind
@@ -62,6 +63,28 @@ class MeasureSpec(NamedTuple):
     meaning: str
     measure: Callable[..., Measurement]
     is_minimum: bool = False
+
+
+type MeasureFunction = Callable[..., Measurement]
+
+
+class MeasureTopic(dict[str, MeasureSpec]):
+    """The measures of one module by name, in the order of the manual."""
+
+    def declare(
+        self, usage: str, kind: ValueKind, meaning: str, /, *, is_minimum: bool = False, **bound: object
+    ) -> Callable[[MeasureFunction], MeasureFunction]:
+        """Return a decorator that adds a measure whose *usage* is written as in ``pods(PODS, [NODES])``.
+
+        A function that serves several measures is declared once for each, with the keyword arguments *bound*.
+        """
+        name, *arguments = re.findall(r"[^(), ]+", usage)
+
+        def add(measure: MeasureFunction) -> MeasureFunction:
+            self[name] = MeasureSpec(kind, tuple(arguments), meaning, partial(measure, **bound), is_minimum)
+            return measure
+
+        return add
 
 
 def not_measured(why: str, *, lacking: str, command: str = "") -> Measurement:

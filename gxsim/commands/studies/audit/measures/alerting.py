@@ -4,7 +4,6 @@ import math
 import re
 from collections.abc import Callable, Mapping
 from dataclasses import replace
-from functools import partial
 from typing import NamedTuple
 
 from gxsim.analysis.base.result import tables_by_name
@@ -17,7 +16,7 @@ from gxsim.analysis.failures.outage.standard_failures import (
     standard_faults,
 )
 from gxsim.analysis.questions.scenario.alert_runs import AlertRuns
-from gxsim.commands.studies.audit.measure import Measurement, MeasureSpec, not_measured
+from gxsim.commands.studies.audit.measure import MeasureFunction, Measurement, MeasureTopic, not_measured
 from gxsim.commands.studies.audit.measures.monitoring import WITHOUT_RULES, find_alert_rule, read_monitoring
 from gxsim.commands.studies.audit.measures.selection import check_word
 from gxsim.commands.studies.audit.quantities import DURATION, NAMES, TRUTH
@@ -36,6 +35,7 @@ _FULL_DISK = re.compile(r"disk of (\S+) at (100|\d?\d)%")
 # Prefixes of the metrics that gxsim derives from a Model, and that no known program exports.
 MODEL_METRIC_PREFIXES = ("fabric_", "http_", "outbox_", "projector_", "database_query_")
 WITHOUT_NODES = not_measured("The input has no nodes, so nothing runs.", lacking="the nodes")
+MEASURES = MeasureTopic()
 
 
 class AlertOutcome(NamedTuple):
@@ -77,24 +77,26 @@ def _build_alert_tables(subject: AuditSubject, failure: str) -> Mapping[str, Any
     return tables_by_name(*alert_tables(runs.baseline, outcomes, is_matrix=not failure))
 
 
-def _measure_alert(
-    measure: Callable[[AlertOutcome, str], Measurement], subject: AuditSubject, alert: str, failure: str = ""
-) -> Measurement:
-    """Simulate *failure* and apply *measure* to the outcome of *alert*, if the input allows it."""
-    if not (written := find_alert_rule(subject, alert)):
-        return WITHOUT_RULES
-    if not subject.case.cluster.nodes:
-        return WITHOUT_NODES
-    tables = subject.cached(_build_alert_tables, failure)
-    rule = next(row for row in RULES.read(tables) if row.alert == alert)
-    if _FULL_DISK.fullmatch(failure):
-        command = ""
-    else:
-        command = subject.command("alerts", "--matrix") if failure else subject.command("alerts")
-    if rule.verdict == UNKNOWN:
-        return not_measured(f"{alert}: {rule.why}.", lacking="series that gxsim does not simulate", command=command)
-    alerts = [row for row in ALERTS.read(tables) if row.alert == alert and row.failure]
-    return replace(measure(AlertOutcome(rule, alerts), failure), command=command, read_from=(written.source,))
+def _on_alert_outcome(measure: Callable[[AlertOutcome, str], Measurement]) -> MeasureFunction:
+    """Make *measure* take an alert and a failure, which is simulated for its outcome if the input allows it."""
+
+    def wrapper(subject: AuditSubject, alert: str, failure: str = "") -> Measurement:
+        if not (written := find_alert_rule(subject, alert)):
+            return WITHOUT_RULES
+        if not subject.case.cluster.nodes:
+            return WITHOUT_NODES
+        tables = subject.cached(_build_alert_tables, failure)
+        rule = next(row for row in RULES.read(tables) if row.alert == alert)
+        if _FULL_DISK.fullmatch(failure):
+            command = ""
+        else:
+            command = subject.command("alerts", "--matrix") if failure else subject.command("alerts")
+        if rule.verdict == UNKNOWN:
+            return not_measured(f"{alert}: {rule.why}.", lacking="series that gxsim does not simulate", command=command)
+        alerts = [row for row in ALERTS.read(tables) if row.alert == alert and row.failure]
+        return replace(measure(AlertOutcome(rule, alerts), failure), command=command, read_from=(written.source,))
+
+    return wrapper
 
 
 def _describe_firing(outcome: AlertOutcome, failure: str) -> str:
@@ -106,17 +108,27 @@ def _describe_firing(outcome: AlertOutcome, failure: str) -> str:
     return f"{rule.alert} fires {human_duration(rule.least_after_s or 0.0)} after {failure}{more}."
 
 
+@MEASURES.declare(
+    "fires_for(ALERT, FAILURE)",
+    TRUTH,
+    "Whether the alert fires in a one-hour failure, named as in `gxsim alerts --matrix` or `disk of NODE at 90%`",
+)
+@_on_alert_outcome
 def _measure_fires(outcome: AlertOutcome, failure: str) -> Measurement:
     """Measure whether the alert fires during *failure*."""
     return Measurement(value=bool(outcome.alerts), evidence=_describe_firing(outcome, failure))
 
 
+@MEASURES.declare("fires_after(ALERT, FAILURE)", DURATION, "Time from the failure until the alert fires")
+@_on_alert_outcome
 def _measure_firing_delay(outcome: AlertOutcome, failure: str) -> Measurement:
     """Measure the time from *failure* until the alert fires, which is infinite if it never does."""
     after_s = outcome.rule.least_after_s if outcome.alerts else math.inf
     return Measurement(value=after_s, evidence=_describe_firing(outcome, failure))
 
 
+@MEASURES.declare("notified_of(ALERT, FAILURE)", NAMES, "Receivers that are notified")
+@_on_alert_outcome
 def _measure_receivers(outcome: AlertOutcome, failure: str) -> Measurement:
     """Measure which receivers are notified of the alert during *failure*."""
     if not (sent := [row for row in outcome.alerts if row.notified_after_s is not None]):
@@ -133,6 +145,8 @@ def _measure_receivers(outcome: AlertOutcome, failure: str) -> Measurement:
     return Measurement(value=frozenset(row.receiver for row in sent), evidence=evidence)
 
 
+@MEASURES.declare("fires_without_need(ALERT)", TRUTH, "Whether the alert fires without any failure")
+@_on_alert_outcome
 def _measure_false_alarm(outcome: AlertOutcome, _: str) -> Measurement:
     """Measure whether the alert fires in the baseline."""
     is_false_alarm = outcome.rule.verdict == WITHOUT_NEED
@@ -140,6 +154,10 @@ def _measure_false_alarm(outcome: AlertOutcome, _: str) -> Measurement:
     return Measurement(value=is_false_alarm, evidence=f"I{why[1:]}.")
 
 
+@MEASURES.declare(
+    "needs_correction(ALERT)", TRUTH, "Whether the rule has a known defect, such as a rate instead of a ratio"
+)
+@_on_alert_outcome
 def _measure_rule_defect(outcome: AlertOutcome, _: str) -> Measurement:
     """Measure whether the alert's rule has a known defect."""
     problem = outcome.rule.problem
@@ -147,6 +165,7 @@ def _measure_rule_defect(outcome: AlertOutcome, _: str) -> Measurement:
     return Measurement(value=bool(problem), evidence=evidence)
 
 
+@MEASURES.declare("is_scraped(METRIC)", TRUTH, "Whether Prometheus has series with this name")
 def _measure_scraped(subject: AuditSubject, metric: str) -> Measurement:
     """Measure whether Prometheus has series of *metric* in the baseline."""
     if metric in MISNAMED:
@@ -174,33 +193,3 @@ def _measure_scraped(subject: AuditSubject, metric: str) -> Measurement:
             value=True, evidence=evidence, depends_on="whether the applications export it under this name"
         )
     return Measurement(value=True, evidence=f"Prometheus has {metric} from {listed(jobs, 3)}.")
-
-
-_IN_FAILURE = ("ALERT", "FAILURE")
-MEASURES = {
-    "fires_for": MeasureSpec(
-        TRUTH,
-        _IN_FAILURE,
-        "Whether the alert fires in a one-hour failure, named as in `gxsim alerts --matrix` or `disk of NODE at 90%`",
-        partial(_measure_alert, _measure_fires),
-    ),
-    "fires_after": MeasureSpec(
-        DURATION,
-        _IN_FAILURE,
-        "Time from the failure until the alert fires",
-        partial(_measure_alert, _measure_firing_delay),
-    ),
-    "notified_of": MeasureSpec(
-        NAMES, _IN_FAILURE, "Receivers that are notified", partial(_measure_alert, _measure_receivers)
-    ),
-    "fires_without_need": MeasureSpec(
-        TRUTH, ("ALERT",), "Whether the alert fires without any failure", partial(_measure_alert, _measure_false_alarm)
-    ),
-    "needs_correction": MeasureSpec(
-        TRUTH,
-        ("ALERT",),
-        "Whether the rule has a known defect, such as a rate instead of a ratio",
-        partial(_measure_alert, _measure_rule_defect),
-    ),
-    "is_scraped": MeasureSpec(TRUTH, ("METRIC",), "Whether Prometheus has series with this name", _measure_scraped),
-}

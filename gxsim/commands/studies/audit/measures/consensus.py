@@ -1,10 +1,8 @@
 """Measures of healthy consensus groups: their quorum, fault tolerance and heartbeat."""
 
-from functools import partial
-
 from gxsim.analysis.questions.scenario.quorum_tables import CONSENSUS_GROUPS, ConsensusGroupRow
 from gxsim.commands.failures.quorum.quorum import quorum
-from gxsim.commands.studies.audit.measure import Measurement, MeasureSpec, not_measured
+from gxsim.commands.studies.audit.measure import Measurement, MeasureTopic, not_measured
 from gxsim.commands.studies.audit.quantities import DURATION, NUMBER
 from gxsim.commands.studies.audit.subject import AuditSubject
 from gxsim.loader.files.fields import suggest_name
@@ -12,6 +10,7 @@ from gxsim.simulation.raft.profiles import PROFILES
 from gxsim.util.units import human_duration
 
 _WITHOUT_GROUPS = not_measured("The input has no consensus group.", lacking="the consensusGroups of a Model")
+MEASURES = MeasureTopic()
 
 
 def _group_rows(subject: AuditSubject) -> dict[str, ConsensusGroupRow]:
@@ -29,7 +28,13 @@ def _group_row(subject: AuditSubject, name: str) -> ConsensusGroupRow:
     return groups[name]
 
 
-def _measure_column(column: str, subject: AuditSubject, name: str) -> Measurement:
+@MEASURES.declare("spare_nodes(GROUP)", NUMBER, "Node failures that it always tolerates", column="tolerates_nodes")
+@MEASURES.declare(
+    "spare_members(GROUP)", NUMBER, "Member failures that it always tolerates", column="tolerates_members"
+)
+@MEASURES.declare("majority(GROUP)", NUMBER, "Members needed for quorum", column="needed")
+@MEASURES.declare("voters(GROUP)", NUMBER, "Members of the consensus group", column="members")
+def _measure_column(subject: AuditSubject, name: str, *, column: str) -> Measurement:
     """Measure a *column* of the table ``consensus_groups`` for the group *name*."""
     if not subject.case.model.consensus_groups:
         return _WITHOUT_GROUPS
@@ -40,6 +45,7 @@ def _measure_column(column: str, subject: AuditSubject, name: str) -> Measuremen
     return Measurement(value=getattr(row, column), evidence=evidence, command=subject.command("quorum"))
 
 
+@MEASURES.declare("heartbeat(GROUP)", DURATION, "Time between two heartbeats of its leader")
 def _measure_heartbeat(subject: AuditSubject, name: str) -> Measurement:
     """Measure the heartbeat interval of the group *name*. It is only an input, so the verdict is "depends"."""
     if not subject.case.model.consensus_groups:
@@ -57,16 +63,3 @@ def _measure_heartbeat(subject: AuditSubject, name: str) -> Measurement:
         depends_on="the group's actual configuration",
         command=subject.command("quorum"),
     )
-
-
-MEASURES = {
-    "voters": MeasureSpec(NUMBER, ("GROUP",), "Members of the consensus group", partial(_measure_column, "members")),
-    "majority": MeasureSpec(NUMBER, ("GROUP",), "Members needed for quorum", partial(_measure_column, "needed")),
-    "spare_members": MeasureSpec(
-        NUMBER, ("GROUP",), "Member failures that it always tolerates", partial(_measure_column, "tolerates_members")
-    ),
-    "spare_nodes": MeasureSpec(
-        NUMBER, ("GROUP",), "Node failures that it always tolerates", partial(_measure_column, "tolerates_nodes")
-    ),
-    "heartbeat": MeasureSpec(DURATION, ("GROUP",), "Time between two heartbeats of its leader", _measure_heartbeat),
-}

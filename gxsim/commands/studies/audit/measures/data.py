@@ -9,7 +9,7 @@ from fnmatch import fnmatchcase
 from gxsim.commands.studies.audit.measure import (
     ASSUMPTION_SUFFIX,
     Measurement,
-    MeasureSpec,
+    MeasureTopic,
     Range,
     is_assumed,
     not_measured,
@@ -35,6 +35,7 @@ from gxsim.util.units import duration_s, human_duration, listed
 
 _RETENTION = re.compile(r"--storage\.tsdb\.retention\.time[= ](\w+)")
 _BACKUP_IS_INPUT = "whether backups actually run as configured in the Model"
+MEASURES = MeasureTopic()
 
 
 def _storage_model(subject: AuditSubject) -> estimates.StorageInputs:
@@ -122,6 +123,9 @@ def _enclosing_range(ranges: Iterable[Range]) -> Range:
     return min(lows), max(highs)
 
 
+@MEASURES.declare(
+    "daily_growth(PODS, GROWTH)", BYTES, "Daily growth of each volume from one `growth` entry of the Model"
+)
 def _measure_daily_growth(subject: AuditSubject, patterns: str, name: str) -> Measurement:
     """Measure the bytes per day that the growth entry *name* adds to each volume of the matching workloads."""
     if not (entries := _growth_entries(subject, patterns, name)):
@@ -135,6 +139,7 @@ def _measure_daily_growth(subject: AuditSubject, patterns: str, name: str) -> Me
     )
 
 
+@MEASURES.declare("monthly_growth(PODS)", BYTES, "Total monthly growth of their volumes, before retention")
 def _measure_monthly_growth(subject: AuditSubject, patterns: str) -> Measurement:
     """Measure the bytes per month that all volumes of the matching workloads grow by, before retention."""
     cluster, workloads = subject.cached(_storage_model), require_pvc_owners(subject, patterns)
@@ -156,6 +161,7 @@ def _measure_monthly_growth(subject: AuditSubject, patterns: str) -> Measurement
     )
 
 
+@MEASURES.declare("kept_data(PODS)", BYTES, "Data retained on a volume; one year of growth if nothing is removed")
 def _measure_retained_data(subject: AuditSubject, patterns: str) -> Measurement:
     """Measure the bytes that retention leaves on a volume of the matching workloads."""
     cluster, entries = subject.cached(_storage_model), _growth_entries(subject, patterns)
@@ -170,6 +176,7 @@ def _measure_retained_data(subject: AuditSubject, patterns: str) -> Measurement:
     return Measurement(value=kept.amount, evidence=evidence, depends_on=assumed, command=forecast_command(subject))
 
 
+@MEASURES.declare("retention(PODS)", DURATION, "Retention period of their data, or never")
 def _measure_retention(subject: AuditSubject, patterns: str) -> Measurement:
     """Measure how long the matching workloads keep data: from Prometheus's flag, or else from the Model."""
     workloads = require_pvc_owners(subject, patterns)
@@ -192,6 +199,11 @@ def _measure_retention(subject: AuditSubject, patterns: str) -> Measurement:
     )
 
 
+@MEASURES.declare(
+    "backup_interval(PODS, [BACKUP])",
+    DURATION,
+    "Interval between backups; BACKUP defaults to the first that covers them",
+)
 def _measure_backup_interval(subject: AuditSubject, patterns: str, name: str = "") -> Measurement:
     """Measure the time between backups of the matching workloads.
 
@@ -211,6 +223,7 @@ def _measure_backup_interval(subject: AuditSubject, patterns: str, name: str = "
     return Measurement(value=every_s, evidence=evidence, depends_on=_BACKUP_IS_INPUT, command=forecast_command(subject))
 
 
+@MEASURES.declare("backups_kept(PODS, [BACKUP])", NUMBER, "Number of backups retained")
 def _measure_backup_count(subject: AuditSubject, patterns: str, name: str = "") -> Measurement:
     """Measure how many backups of the matching workloads are retained.
 
@@ -227,6 +240,7 @@ def _measure_backup_count(subject: AuditSubject, patterns: str, name: str = "") 
     )
 
 
+@MEASURES.declare("backup_reach(PODS, [BACKUP])", DURATION, "Minimum period that the retained backups cover")
 def _measure_backup_coverage(subject: AuditSubject, patterns: str, name: str = "") -> Measurement:
     """Measure the shortest period that the retained backups of a matching workload cover.
 
@@ -241,6 +255,7 @@ def _measure_backup_coverage(subject: AuditSubject, patterns: str, name: str = "
     return Measurement(value=coverage.amount, evidence=evidence, command=forecast_command(subject))
 
 
+@MEASURES.declare("backup_size(PODS, [BACKUP])", BYTES, "Size of the retained backups of the largest volume")
 def _measure_backup_size(subject: AuditSubject, patterns: str, name: str = "") -> Measurement:
     """Measure the total size of the retained backups of the largest matching volume.
 
@@ -259,6 +274,7 @@ def _measure_backup_size(subject: AuditSubject, patterns: str, name: str = "") -
     return Measurement(value=size.amount, evidence=evidence, depends_on=assumed, command=forecast_command(subject))
 
 
+@MEASURES.declare("restore_time(PODS, [BACKUP])", DURATION, "Longest time to restore a backup")
 def _measure_restore_time(subject: AuditSubject, patterns: str, name: str = "") -> Measurement:
     """Measure the longest time to restore a backup of the matching workloads.
 
@@ -298,6 +314,11 @@ def _data_losses(subject: AuditSubject, patterns: str, loss: str) -> list[Exposu
     return exposures if len(exposures) == len(holders) else []
 
 
+@MEASURES.declare(
+    "writes_lost(PODS, LOSS)",
+    DURATION,
+    "Window of acknowledged writes lost (RPO) after `pod crash`, `node lost`, `claim deleted` or `disk lost`",
+)
 def _measure_rpo(subject: AuditSubject, patterns: str, loss: str) -> Measurement:
     """Measure the longest window of acknowledged writes that the failure *loss* destroys (the RPO)."""
     losses = {title.split(",")[0]: title for title in STORAGE_FAILURES[:-1]}
@@ -315,6 +336,7 @@ def _measure_rpo(subject: AuditSubject, patterns: str, loss: str) -> Measurement
     )
 
 
+@MEASURES.declare("data_replicas(PODS)", NUMBER, "Additional copies of their data in other pods")
 def _measure_data_replicas(subject: AuditSubject, patterns: str) -> Measurement:
     """Measure how many other pods hold a copy of the data of each matching workload."""
     if not (exposed := _data_losses(subject, patterns, "disk lost")):
@@ -327,44 +349,3 @@ def _measure_data_replicas(subject: AuditSubject, patterns: str) -> Measurement:
         f"if its disk fails, {weakest.how}.",
         command=forecast_command(subject),
     )
-
-
-_BACKUP_ARGUMENTS = ("PODS", "[BACKUP]")
-MEASURES = {
-    "daily_growth": MeasureSpec(
-        BYTES,
-        ("PODS", "GROWTH"),
-        "Daily growth of each volume from one `growth` entry of the Model",
-        _measure_daily_growth,
-    ),
-    "monthly_growth": MeasureSpec(
-        BYTES, ("PODS",), "Total monthly growth of their volumes, before retention", _measure_monthly_growth
-    ),
-    "kept_data": MeasureSpec(
-        BYTES, ("PODS",), "Data retained on a volume; one year of growth if nothing is removed", _measure_retained_data
-    ),
-    "retention": MeasureSpec(DURATION, ("PODS",), "Retention period of their data, or never", _measure_retention),
-    "backup_interval": MeasureSpec(
-        DURATION,
-        _BACKUP_ARGUMENTS,
-        "Interval between backups; BACKUP defaults to the first that covers them",
-        _measure_backup_interval,
-    ),
-    "backups_kept": MeasureSpec(NUMBER, _BACKUP_ARGUMENTS, "Number of backups retained", _measure_backup_count),
-    "backup_reach": MeasureSpec(
-        DURATION, _BACKUP_ARGUMENTS, "Minimum period that the retained backups cover", _measure_backup_coverage
-    ),
-    "backup_size": MeasureSpec(
-        BYTES, _BACKUP_ARGUMENTS, "Size of the retained backups of the largest volume", _measure_backup_size
-    ),
-    "restore_time": MeasureSpec(DURATION, _BACKUP_ARGUMENTS, "Longest time to restore a backup", _measure_restore_time),
-    "writes_lost": MeasureSpec(
-        DURATION,
-        ("PODS", "LOSS"),
-        "Window of acknowledged writes lost (RPO) after `pod crash`, `node lost`, `claim deleted` or `disk lost`",
-        _measure_rpo,
-    ),
-    "data_replicas": MeasureSpec(
-        NUMBER, ("PODS",), "Additional copies of their data in other pods", _measure_data_replicas
-    ),
-}

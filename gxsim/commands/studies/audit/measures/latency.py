@@ -15,7 +15,7 @@ from numpy.typing import NDArray
 
 from gxsim.analysis.base.runs.runner import CompletedRun, RunSpec, simulate_failures
 from gxsim.analysis.questions.scenario.request_model import complete_request_model
-from gxsim.commands.studies.audit.measure import Measurement, MeasureSpec, Range, is_assumed, not_measured
+from gxsim.commands.studies.audit.measure import Measurement, MeasureTopic, Range, is_assumed, not_measured
 from gxsim.commands.studies.audit.quantities import DURATION, format_number
 from gxsim.commands.studies.audit.source_lines import entry_lines, model_lines
 from gxsim.commands.studies.audit.subject import AuditSubject
@@ -42,6 +42,7 @@ WITHOUT_NETWORK = not_measured("No Model gives the locations of the nodes or the
 
 BASELINE_S = 600.0  # chosen: long enough for quantiles at a few writes per second
 CABLES = "the length of the cables"
+MEASURES = MeasureTopic()
 
 
 def look_up[T](name: str, known: Mapping[str, T], kind: str) -> T:
@@ -84,6 +85,7 @@ def with_minimum_delays(network: Network) -> Network:
 # ---- between nodes --------------------------------------------------------------------------------------------------
 
 
+@MEASURES.declare("delay_within_node", DURATION, "One-way delay between two pods of one node")
 def _measure_delay_within_node(subject: AuditSubject) -> Measurement:
     """Measure the one-way delay between two pods on one node."""
     if (network := subject.case.model.network) is None:
@@ -96,6 +98,7 @@ def _measure_delay_within_node(subject: AuditSubject) -> Measurement:
     )
 
 
+@MEASURES.declare("delay_between_nodes", DURATION, "One-way delay between the two nodes that are farthest apart")
 def _measure_delay_between_nodes(subject: AuditSubject) -> Measurement:
     """Measure the one-way delay between the two nodes that are farthest apart."""
     network, nodes = subject.case.model.network, list(subject.case.cluster.nodes)
@@ -148,6 +151,11 @@ def _calls_by_node_pair(subject: AuditSubject, caller: str, service: str) -> Map
     return calls
 
 
+@MEASURES.declare(
+    "call_latency(CALLER, SERVICE, [STATISTIC])",
+    DURATION,
+    "Round trip (`mean` or `p99`) from a workload's pods to a Service's pods as placed, plus the mean service time",
+)
 def _measure_call_latency(subject: AuditSubject, caller: str, service: str, statistic: str = MEAN) -> Measurement:
     """Measure the mean or p99 round trip from the pods of *caller* to *service*, plus its mean service time."""
     look_up(statistic, dict.fromkeys((MEAN, P99)), "statistic")
@@ -261,6 +269,11 @@ def _mean_latencies(subject: AuditSubject, is_fastest: bool) -> dict[tuple[str, 
     return {(row.path, row.population): row.mean_s for row in reversed(rows) if row.mean_s is not None}
 
 
+@MEASURES.declare(
+    "request_latency([USERS], [PATH])",
+    DURATION,
+    "Mean request latency without any failure; USERS and PATH default to `all`",
+)
 def _measure_request_latency(subject: AuditSubject, users: str = ALL, path: str = ALL) -> Measurement:
     """Measure the mean baseline latency of the requests of the population *users* on *path*."""
     if (network := subject.case.model.network) is None:
@@ -298,25 +311,3 @@ def _measure_request_latency(subject: AuditSubject, users: str = ALL, path: str 
         bounds=lower_bound_range(SAMPLED_BOUND_FACTOR * least_s, value_s),
         read_from=tuple(line for part in _REQUEST_SECTIONS for line in model_lines(subject, part)),
     )
-
-
-MEASURES = {
-    "delay_within_node": MeasureSpec(
-        DURATION, (), "One-way delay between two pods of one node", _measure_delay_within_node
-    ),
-    "delay_between_nodes": MeasureSpec(
-        DURATION, (), "One-way delay between the two nodes that are farthest apart", _measure_delay_between_nodes
-    ),
-    "call_latency": MeasureSpec(
-        DURATION,
-        ("CALLER", "SERVICE", "[STATISTIC]"),
-        "Round trip (`mean` or `p99`) from a workload's pods to a Service's pods as placed, plus the mean service time",
-        _measure_call_latency,
-    ),
-    "request_latency": MeasureSpec(
-        DURATION,
-        ("[USERS]", "[PATH]"),
-        "Mean request latency without any failure; USERS and PATH default to `all`",
-        _measure_request_latency,
-    ),
-}

@@ -1,14 +1,12 @@
 """Measures of ledger write latency in the baseline, with lower bounds."""
 
-from collections.abc import Callable
 from dataclasses import replace
-from functools import partial
 
 from numpy.typing import NDArray
 
 from gxsim.analysis.questions.scenario.channels import build_channels
 from gxsim.analysis.questions.scenario.data_plane import simulate_consensus
-from gxsim.commands.studies.audit.measure import Measurement, MeasureSpec, is_assumed, not_measured
+from gxsim.commands.studies.audit.measure import MeasureFunction, Measurement, MeasureTopic, is_assumed, not_measured
 from gxsim.commands.studies.audit.measures.latency import (
     BASELINE_S,
     INSTANT_S,
@@ -48,6 +46,7 @@ ZERO_COSTS = LedgerCosts(
     hop_s=0.0,
     transaction_bytes=1,
 )
+MEASURES = MeasureTopic()
 
 
 def _with_minimum_latency(model: Model) -> Model:
@@ -90,13 +89,15 @@ def _quantile(histogram: NDArray, probability: float) -> float | None:
     return float(quantile(histogram, probability)) if histogram.any() else None
 
 
-def _measure_channel(
-    measure: Callable[..., Measurement], subject: AuditSubject, name: str, *arguments: str
-) -> Measurement:
-    """Look up the channel *name* and apply *measure* to it. Raises ValueError for an unknown name."""
-    if not (ledgers := subject.case.model.ledgers):
-        return not_measured("No Model describes a channel.", lacking="the channel (ledgers of a Model)")
-    return measure(subject, look_up(name, {ledger.name: ledger for ledger in ledgers}, "channel"), *arguments)
+def _on_channel(measure: MeasureFunction) -> MeasureFunction:
+    """Make *measure* take the name of a channel in place of its ledger. An unknown name raises ValueError."""
+
+    def wrapper(subject: AuditSubject, name: str, *arguments: str) -> Measurement:
+        if not (ledgers := subject.case.model.ledgers):
+            return not_measured("No Model describes a channel.", lacking="the channel (ledgers of a Model)")
+        return measure(subject, look_up(name, {ledger.name: ledger for ledger in ledgers}, "channel"), *arguments)
+
+    return wrapper
 
 
 def _without_writes(ledger: Ledger) -> Measurement:
@@ -104,6 +105,8 @@ def _without_writes(ledger: Ledger) -> Measurement:
     return not_measured(why, lacking="writes, and the pods that order and commit them")
 
 
+@MEASURES.declare("outbox_poll(CHANNEL)", DURATION, "Polling interval of the outbox")
+@_on_channel
 def _measure_outbox_poll(subject: AuditSubject, ledger: Ledger) -> Measurement:
     """Measure the interval at which the submitters of *ledger* poll the outbox."""
     waits = f"a command waits {format_ms(ledger.poll_s / 2)} on average"
@@ -112,6 +115,8 @@ def _measure_outbox_poll(subject: AuditSubject, ledger: Ledger) -> Measurement:
     return Measurement(value=ledger.poll_s, evidence=evidence, read_from=lines)
 
 
+@MEASURES.declare("block_interval(CHANNEL)", DURATION, "Median time between two blocks without any failure")
+@_on_channel
 def _measure_block_interval(subject: AuditSubject, ledger: Ledger) -> Measurement:
     """Measure the median time between two blocks of *ledger* in the baseline."""
     series = subject.cached(_simulate_channels, False).get(ledger.name)
@@ -130,6 +135,12 @@ def _measure_block_interval(subject: AuditSubject, ledger: Ledger) -> Measuremen
     )
 
 
+@MEASURES.declare(
+    "write_latency(CHANNEL, LATENCY, [STATISTIC])",
+    DURATION,
+    f"`p50` or `p99` of a write latency without any failure: {', '.join(f'`{name}`' for name in LATENCIES)}",
+)
+@_on_channel
 def _measure_write_latency(subject: AuditSubject, ledger: Ledger, span: str, statistic: str = "p50") -> Measurement:
     """Measure the baseline p50 or p99 write latency of *ledger* over *span*, such as ``created_to_committed``."""
     look_up(span, LATENCIES, "latency")
@@ -152,22 +163,3 @@ def _measure_write_latency(subject: AuditSubject, ledger: Ledger, span: str, sta
         depends_on=listed([*filter(None, ("the processing times", "the write rate", delays))]),
         bounds=lower_bound_range(SAMPLED_BOUND_FACTOR * least_s, value_s),
     )
-
-
-MEASURES = {
-    "outbox_poll": MeasureSpec(
-        DURATION, ("CHANNEL",), "Polling interval of the outbox", partial(_measure_channel, _measure_outbox_poll)
-    ),
-    "block_interval": MeasureSpec(
-        DURATION,
-        ("CHANNEL",),
-        "Median time between two blocks without any failure",
-        partial(_measure_channel, _measure_block_interval),
-    ),
-    "write_latency": MeasureSpec(
-        DURATION,
-        ("CHANNEL", "LATENCY", "[STATISTIC]"),
-        f"`p50` or `p99` of a write latency without any failure: {', '.join(f'`{name}`' for name in LATENCIES)}",
-        partial(_measure_channel, _measure_write_latency),
-    ),
-}

@@ -4,9 +4,8 @@ import json
 from collections.abc import Iterator
 from contextlib import suppress
 from fnmatch import fnmatchcase
-from functools import partial
 
-from gxsim.commands.studies.audit.measure import Measurement, MeasureSpec, not_measured
+from gxsim.commands.studies.audit.measure import Measurement, MeasureTopic, not_measured
 from gxsim.commands.studies.audit.quantities import DURATION, NAMES, NUMBER, SHARE, TEXT, TRUTH, ValueKind
 from gxsim.commands.studies.audit.subject import AuditSubject
 from gxsim.loader.files.fields import suggest_name
@@ -24,6 +23,7 @@ RETENTION = "storage.tsdb.retention.time"
 SECONDS_PER_UNIT = {"_seconds": 1.0, "_milliseconds": 1e-3}  # by the unit suffix of a metric name
 WITHOUT_RULES = not_measured("The input has no alerting rule.", lacking="the Prometheus rules")
 WITHOUT_ROUTES = not_measured("The input has no Alertmanager routes.", lacking="Alertmanager's configuration")
+MEASURES = MeasureTopic()
 
 
 def read_monitoring(subject: AuditSubject) -> MonitoringSetup:
@@ -42,6 +42,7 @@ def find_alert_rule(subject: AuditSubject, alert: str) -> PrometheusRule | None:
     return matching[0] if matching else None
 
 
+@MEASURES.declare("scrape_interval(JOBS)", DURATION, "Scrape interval of each job")
 def _measure_scrape_interval(subject: AuditSubject, pattern: str) -> Measurement:
     """Measure the scrape interval of each Prometheus job that matches *pattern*."""
     jobs = [job for prometheus in subject.cached(read_monitoring).prometheuses for job in prometheus.jobs if job.source]
@@ -56,6 +57,7 @@ def _measure_scrape_interval(subject: AuditSubject, pattern: str) -> Measurement
     return Measurement(value=(intervals_s[0], intervals_s[-1]), is_per_object=True, evidence=evidence, read_from=lines)
 
 
+@MEASURES.declare("metrics_retention", DURATION, "Retention time in the flags of Prometheus")
 def _measure_metrics_retention(subject: AuditSubject) -> Measurement:
     """Measure the retention time in the flags of each Prometheus."""
     programs = [
@@ -72,6 +74,7 @@ def _measure_metrics_retention(subject: AuditSubject) -> Measurement:
     return Measurement(value=(min(kept_s), max(kept_s)), is_per_object=True, evidence=evidence, read_from=lines)
 
 
+@MEASURES.declare("alert_rule(ALERT)", TEXT, "Expression and `for` duration, such as `up == 0 for 5m`")
 def _measure_alert_rule(subject: AuditSubject, alert: str) -> Measurement:
     """Measure the expression of *alert* with its ``for`` duration, as one line."""
     if not (rule := find_alert_rule(subject, alert)):
@@ -94,7 +97,17 @@ def _find_comparisons(subject: AuditSubject, metric: str) -> Iterator[tuple[Prom
                         yield rule, value, operator, bound
 
 
-def _measure_threshold(kind: ValueKind, subject: AuditSubject, metric: str) -> Measurement:
+@MEASURES.declare(
+    "alert_threshold_share(METRIC)",
+    SHARE,
+    "Threshold on a ratio; for a lower limit such as `< 0.15`, its complement",
+    kind=SHARE,
+)
+@MEASURES.declare(
+    "alert_threshold_time(METRIC)", DURATION, "Threshold on a metric in seconds or milliseconds", kind=DURATION
+)
+@MEASURES.declare("alert_threshold(METRIC)", NUMBER, "Threshold that a rule applies to the metric", kind=NUMBER)
+def _measure_threshold(subject: AuditSubject, metric: str, *, kind: ValueKind) -> Measurement:
     """Measure the thresholds that alerting rules apply to *metric*, as a number, duration or share (*kind*)."""
     scale = next((size for unit, size in SECONDS_PER_UNIT.items() if metric.endswith(unit)), None)
     if kind is DURATION and scale is None:
@@ -130,17 +143,7 @@ def _matching_routes(subject: AuditSubject, labels: str) -> list[AlertmanagerRou
     return [path[-1] for root in roots for path in root.paths({name: value for name, _, value in pairs})]
 
 
-def _measure_route_timer(field: str, subject: AuditSubject, labels: str = "") -> Measurement:
-    """Measure a timer *field*, such as ``group_wait``, of the routes of an alert with *labels*."""
-    if not (routes := _matching_routes(subject, labels)):
-        return WITHOUT_ROUTES
-    times_s = sorted({getattr(route, f"{field}_s") for route in routes})
-    which = f"route for {labels}" if labels else "default route"
-    evidence = f"Alertmanager's {which} has {field} {listed([*map(human_duration, times_s)])}."
-    lines = tuple(routing.source for routing in _routings(subject))
-    return Measurement(value=(times_s[0], times_s[-1]), is_per_object=True, evidence=evidence, read_from=lines)
-
-
+@MEASURES.declare("routed_to([LABELS])", NAMES, "Receivers of an alert with labels such as `team=shop`")
 def _measure_receivers(subject: AuditSubject, labels: str = "") -> Measurement:
     """Measure the receivers of an alert with *labels*."""
     if not (receivers := frozenset(route.receiver for route in _matching_routes(subject, labels))):
@@ -149,6 +152,24 @@ def _measure_receivers(subject: AuditSubject, labels: str = "") -> Measurement:
     return Measurement(
         value=receivers, evidence=evidence, read_from=tuple(routing.source for routing in _routings(subject))
     )
+
+
+@MEASURES.declare(
+    "repeat_interval([LABELS])", DURATION, "The repeat_interval of the alert's routes", field="repeat_interval"
+)
+@MEASURES.declare(
+    "group_interval([LABELS])", DURATION, "The group_interval of the alert's routes", field="group_interval"
+)
+@MEASURES.declare("group_wait([LABELS])", DURATION, "The group_wait of the alert's routes", field="group_wait")
+def _measure_route_timer(subject: AuditSubject, labels: str = "", *, field: str) -> Measurement:
+    """Measure a timer *field*, such as ``group_wait``, of the routes of an alert with *labels*."""
+    if not (routes := _matching_routes(subject, labels)):
+        return WITHOUT_ROUTES
+    times_s = sorted({getattr(route, f"{field}_s") for route in routes})
+    which = f"route for {labels}" if labels else "default route"
+    evidence = f"Alertmanager's {which} has {field} {listed([*map(human_duration, times_s)])}."
+    lines = tuple(routing.source for routing in _routings(subject))
+    return Measurement(value=(times_s[0], times_s[-1]), is_per_object=True, evidence=evidence, read_from=lines)
 
 
 def _find_dashboards(subject: AuditSubject) -> dict[str, tuple[str, str]]:
@@ -164,6 +185,7 @@ def _find_dashboards(subject: AuditSubject) -> dict[str, tuple[str, str]]:
     return holders
 
 
+@MEASURES.declare("has_dashboard(TITLE)", TRUTH, "Whether a ConfigMap has this Grafana dashboard")
 def _measure_dashboard(subject: AuditSubject, title: str) -> Measurement:
     """Measure whether a ConfigMap holds the dashboard *title*. If none does, the result is unknown."""
     if location := subject.cached(_find_dashboards).get(title.casefold()):
@@ -171,38 +193,3 @@ def _measure_dashboard(subject: AuditSubject, title: str) -> Measurement:
         return Measurement(value=True, evidence=f"ConfigMap {holder} has the dashboard {title!r}.", read_from=(line,))
     why = f"No ConfigMap has a dashboard {title!r}; Grafana may have it in its own database."
     return not_measured(why, lacking="the dashboards that Grafana stores")
-
-
-MEASURES = {
-    "scrape_interval": MeasureSpec(DURATION, ("JOBS",), "Scrape interval of each job", _measure_scrape_interval),
-    "metrics_retention": MeasureSpec(
-        DURATION, (), "Retention time in the flags of Prometheus", _measure_metrics_retention
-    ),
-    "alert_rule": MeasureSpec(
-        TEXT, ("ALERT",), "Expression and `for` duration, such as `up == 0 for 5m`", _measure_alert_rule
-    ),
-    "alert_threshold": MeasureSpec(
-        NUMBER, ("METRIC",), "Threshold that a rule applies to the metric", partial(_measure_threshold, NUMBER)
-    ),
-    "alert_threshold_time": MeasureSpec(
-        DURATION, ("METRIC",), "Threshold on a metric in seconds or milliseconds", partial(_measure_threshold, DURATION)
-    ),
-    "alert_threshold_share": MeasureSpec(
-        SHARE,
-        ("METRIC",),
-        "Threshold on a ratio; for a lower limit such as `< 0.15`, its complement",
-        partial(_measure_threshold, SHARE),
-    ),
-    "routed_to": MeasureSpec(
-        NAMES, ("[LABELS]",), "Receivers of an alert with labels such as `team=shop`", _measure_receivers
-    ),
-    **{
-        field: MeasureSpec(
-            DURATION, ("[LABELS]",), f"The {field} of the alert's routes", partial(_measure_route_timer, field)
-        )
-        for field in ("group_wait", "group_interval", "repeat_interval")
-    },
-    "has_dashboard": MeasureSpec(
-        TRUTH, ("TITLE",), "Whether a ConfigMap has this Grafana dashboard", _measure_dashboard
-    ),
-}

@@ -1,7 +1,6 @@
 """Measures of the connections that NetworkPolicies allow."""
 
-from collections.abc import Callable, Sequence
-from functools import partial
+from collections.abc import Sequence
 from itertools import product
 
 import numpy as np
@@ -16,7 +15,7 @@ from gxsim.analysis.inputs.connectivity.connection import (
 from gxsim.analysis.inputs.connectivity.expected_connections import match_peers, pairs_by_verdict
 from gxsim.analysis.inputs.connectivity.open_ports import ConnectionEvaluator, combine_pods
 from gxsim.analysis.inputs.connectivity.peers import ConnectionPeer, ConnectionPeers
-from gxsim.commands.studies.audit.measure import Measurement, MeasureSpec, not_measured
+from gxsim.commands.studies.audit.measure import MeasureFunction, Measurement, MeasureTopic, not_measured
 from gxsim.commands.studies.audit.measures.selection import match_patterns
 from gxsim.commands.studies.audit.quantities import NAMES, TRUTH
 from gxsim.commands.studies.audit.subject import AuditSubject
@@ -32,6 +31,7 @@ from gxsim.util.units import counted, listed
 
 Sides = tuple[Sequence[ConnectionPeer], Sequence[ConnectionPeer]]
 WITHOUT_POLICIES = not_measured("The snapshot does not show the NetworkPolicies.", lacking="the NetworkPolicies")
+MEASURES = MeasureTopic()
 
 
 def _connections(subject: AuditSubject) -> ConnectionEvaluator:
@@ -42,22 +42,24 @@ def _written(subject: AuditSubject) -> SourceLocations:
     return SourceLocations(subject.case)
 
 
-def _measure_between(
-    measure: Callable[..., Measurement], subject: AuditSubject, source: str, target: str, *arguments: str
-) -> Measurement:
-    """Resolve the *source* and *target* patterns and apply *measure* to them, if the input has their policies."""
-    parties = subject.cached(_connections).parties
-    if lacking := [*dict.fromkeys(filter(None, map(parties.lacking_namespace, f"{source} {target}".split())))]:
-        return not_measured(f"The input has no workload in {listed(lacking)}.", lacking="their manifests")
-    try:
-        sources, targets = (match_peers(parties, side.split(), "") for side in (source, target))
-        if not (sources and targets):
-            raise ValueError("expected a name on both sides, such as shop/web, shop/* or outside")
-        if lacks_policies(subject.case.cluster, [*sources, *targets]):
-            return WITHOUT_POLICIES
-        return measure(subject, (sources, targets), *arguments)
-    except ScenarioError as error:
-        raise ValueError(error.problem) from None
+def _between_peers(measure: MeasureFunction) -> MeasureFunction:
+    """Make *measure* take source and target patterns in place of its sides, if the input has their policies."""
+
+    def wrapper(subject: AuditSubject, source: str, target: str, *arguments: str, **bound: str) -> Measurement:
+        parties = subject.cached(_connections).parties
+        if lacking := [*dict.fromkeys(filter(None, map(parties.lacking_namespace, f"{source} {target}".split())))]:
+            return not_measured(f"The input has no workload in {listed(lacking)}.", lacking="their manifests")
+        try:
+            sources, targets = (match_peers(parties, side.split(), "") for side in (source, target))
+            if not (sources and targets):
+                raise ValueError("expected a name on both sides, such as shop/web, shop/* or outside")
+            if lacks_policies(subject.case.cluster, [*sources, *targets]):
+                return WITHOUT_POLICIES
+            return measure(subject, (sources, targets), *arguments, **bound)
+        except ScenarioError as error:
+            raise ValueError(error.problem) from None
+
+    return wrapper
 
 
 def _reach_command(subject: AuditSubject, source: ConnectionPeer, target: ConnectionPeer, ports: str = "") -> str:
@@ -66,7 +68,20 @@ def _reach_command(subject: AuditSubject, source: ConnectionPeer, target: Connec
     return subject.command("reach", "--from", source.key, "--to", target.key, *port_option)
 
 
-def _measure_verdict(expected: str, subject: AuditSubject, sides: Sides, ports: str = "") -> Measurement:
+@MEASURES.declare(
+    "is_blocked(FROM, TO, [PORTS])",
+    TRUTH,
+    "Whether policies deny every connection from FROM to TO, on PORTS or on all ports",
+    expected=DENIED,
+)
+@MEASURES.declare(
+    "may_connect(FROM, TO, [PORTS])",
+    TRUTH,
+    "Whether policies allow every FROM to connect to every TO; space-separated names as in `reach --expect`",
+    expected=ALLOWED,
+)
+@_between_peers
+def _measure_verdict(subject: AuditSubject, sides: Sides, ports: str = "", *, expected: str) -> Measurement:
     """Measure whether every source-target pair of *sides* has the *expected* verdict, optionally on *ports*."""
     connections, written = subject.cached(_connections), subject.cached(_written)
     groups = list(pairs_by_verdict(connections, written, sides, asked=parse_ports(ports) if ports else None, where=""))
@@ -88,6 +103,10 @@ def _measure_verdict(expected: str, subject: AuditSubject, sides: Sides, ports: 
     return Measurement(value=False, evidence=f"{pair} is {verdict}: {why}.", command=command)
 
 
+@MEASURES.declare(
+    "open_ports(FROM, TO)", NAMES, "Ports of every TO that are open to every FROM, such as 443, 3001-3007 or 53/UDP"
+)
+@_between_peers
 def _measure_open_ports(subject: AuditSubject, sides: Sides) -> Measurement:
     """Measure the ports that are open for every source-target pair of *sides*."""
     codes, ports = subject.cached(_connections).matrix(*sides)
@@ -114,6 +133,11 @@ def _port_names(ports: PortSet) -> frozenset[str]:
     return frozenset(names)
 
 
+@MEASURES.declare(
+    "denies_by_default(NAMESPACES)",
+    TRUTH,
+    "Whether policies restrict both ingress and egress of an unlabeled pod in each namespace",
+)
 def _measure_default_deny(subject: AuditSubject, patterns: str) -> Measurement:
     """Measure whether policies isolate ingress and egress of an unlabeled pod in each matching namespace."""
     connections = subject.cached(_connections)
@@ -128,31 +152,3 @@ def _measure_default_deny(subject: AuditSubject, patterns: str) -> Measurement:
         evidence = f"In {listed(namespaces)}, policies restrict ingress and egress even for an unlabeled pod."
     command = subject.command("reach", "-n", (unrestricted or namespaces)[0])
     return Measurement(value=not unrestricted, evidence=evidence, command=command)
-
-
-MEASURES = {
-    "may_connect": MeasureSpec(
-        TRUTH,
-        ("FROM", "TO", "[PORTS]"),
-        "Whether policies allow every FROM to connect to every TO; space-separated names as in `reach --expect`",
-        partial(_measure_between, partial(_measure_verdict, ALLOWED)),
-    ),
-    "is_blocked": MeasureSpec(
-        TRUTH,
-        ("FROM", "TO", "[PORTS]"),
-        "Whether policies deny every connection from FROM to TO, on PORTS or on all ports",
-        partial(_measure_between, partial(_measure_verdict, DENIED)),
-    ),
-    "open_ports": MeasureSpec(
-        NAMES,
-        ("FROM", "TO"),
-        "Ports of every TO that are open to every FROM, such as 443, 3001-3007 or 53/UDP",
-        partial(_measure_between, _measure_open_ports),
-    ),
-    "denies_by_default": MeasureSpec(
-        TRUTH,
-        ("NAMESPACES",),
-        "Whether policies restrict both ingress and egress of an unlabeled pod in each namespace",
-        _measure_default_deny,
-    ),
-}

@@ -3,9 +3,8 @@
 import re
 from dataclasses import replace
 from fnmatch import fnmatchcase
-from functools import partial
 
-from gxsim.commands.studies.audit.measure import Measurement, MeasureSpec, not_measured
+from gxsim.commands.studies.audit.measure import Measurement, MeasureTopic, not_measured
 from gxsim.commands.studies.audit.measures.selection import (
     CPU,
     MEMORY,
@@ -26,6 +25,8 @@ from gxsim.loader.nodes.unknown_sizes import has_made_up_size
 from gxsim.util.units import counted, listed
 
 DISK, PODS = MeasuredResource("ephemeral-storage", BYTES, 1), MeasuredResource("pods", NUMBER, 1)
+_SIZES = {"cpu": CPU, "memory": MEMORY, "disk": DISK, "pods": PODS}
+_HEADROOM = "Share of the allocatable {} of the Ready nodes that no pod requests"
 # The field of status.nodeInfo, and a pattern for its version without distribution suffix or code name.
 SOFTWARE = {
     "kubelet": ("kubeletVersion", re.compile(r"[^-+]+")),
@@ -33,8 +34,10 @@ SOFTWARE = {
     "kernel": ("kernelVersion", re.compile(r"[^-+]+")),
     "os": ("osImage", re.compile(r"[^(]+")),
 }
+MEASURES = MeasureTopic()
 
 
+@MEASURES.declare("nodes([NODES])", NUMBER, "Number of nodes, Ready or not; NODES are names or patterns")
 def _measure_node_count(subject: AuditSubject, patterns: str = "*") -> Measurement:
     """Measure the number of nodes that match *patterns*, Ready or not."""
     nodes = [
@@ -46,6 +49,8 @@ def _measure_node_count(subject: AuditSubject, patterns: str = "*") -> Measureme
     return Measurement(value=len(nodes), evidence=evidence, command=subject.command("place"))
 
 
+@declare_per_resource(MEASURES, "total_{}([NODES])", "Capacity of all Ready nodes: {}", _SIZES, is_per_object=False)
+@declare_per_resource(MEASURES, "node_{}([NODES])", "Capacity of each node: {}", _SIZES, is_per_object=True)
 def _measure_capacity(
     resource: MeasuredResource, subject: AuditSubject, patterns: str = "*", *, is_per_object: bool
 ) -> Measurement:
@@ -84,26 +89,9 @@ def _measure_capacity(
     return Measurement(value=sum(sizes.values()), evidence=evidence, command=command, read_from=lines)
 
 
-def _measure_version(subject: AuditSubject, software: str, numbers: str = "") -> Measurement:
-    """Measure the version of *software* on the nodes. *numbers* limits it to that many dot-separated components."""
-    check_word(software, SOFTWARE)
-    if numbers and not (numbers.isdecimal() and int(numbers)):
-        raise ValueError(f"expected the number of version components to compare, such as 2, got {numbers!r}")
-    field, pattern = SOFTWARE[software]
-    statuses = [document.value.get("status") or {} for document in subject.case.objects if document.kind == "Node"]
-    written = sorted({str((status.get("nodeInfo") or {}).get(field) or "") for status in statuses})
-    full_versions = [match[0].strip() for text in written if (match := pattern.search(text))]
-    if not full_versions or len(full_versions) < len(written):
-        return not_measured(f"Not every node of the input has status.nodeInfo.{field}.", lacking=f"the nodes' {field}")
-    versions = sorted({".".join(version.split(".")[: int(numbers) if numbers else None]) for version in full_versions})
-    return Measurement(
-        value=", ".join(versions),
-        evidence=f"The {field} of the nodes is {listed(written, 2)}.",
-        read_from=object_lines(subject, "Node", sorted(require_node_names(subject, "*")), "status", "nodeInfo", field),
-    )
-
-
-def _measure_headroom(resource: MeasuredResource, subject: AuditSubject, patterns: str = "*") -> Measurement:
+@MEASURES.declare("memory_headroom([NODES])", SHARE, _HEADROOM.format("memory"), resource=MEMORY)
+@MEASURES.declare("cpu_headroom([NODES])", SHARE, _HEADROOM.format("cpu"), resource=CPU)
+def _measure_headroom(subject: AuditSubject, patterns: str = "*", *, resource: MeasuredResource) -> Measurement:
     """Measure the fraction of the allocatable *resource* of the matching Ready nodes that no pod requests."""
     ready, pods = [node for node in require_nodes(subject, patterns) if node.ready], matching_pods(subject, "*")
     if lacking := [node.name for node in ready if has_made_up_size(node)]:
@@ -129,30 +117,25 @@ def _measure_headroom(resource: MeasuredResource, subject: AuditSubject, pattern
     )
 
 
-_NODES, _SIZES = ("[NODES]",), {"cpu": CPU, "memory": MEMORY, "disk": DISK, "pods": PODS}
-MEASURES = {
-    "nodes": MeasureSpec(
-        NUMBER, _NODES, "Number of nodes, Ready or not; NODES are names or patterns", _measure_node_count
-    ),
-    **declare_per_resource(
-        "node_{}", _NODES, "Capacity of each node: {}", partial(_measure_capacity, is_per_object=True), _SIZES
-    ),
-    **declare_per_resource(
-        "total_{}", _NODES, "Capacity of all Ready nodes: {}", partial(_measure_capacity, is_per_object=False), _SIZES
-    ),
-    **{
-        f"{resource.name}_headroom": MeasureSpec(
-            SHARE,
-            _NODES,
-            f"Share of the allocatable {resource.name} of the Ready nodes that no pod requests",
-            partial(_measure_headroom, resource),
-        )
-        for resource in (CPU, MEMORY)
-    },
-    "version": MeasureSpec(
-        TEXT,
-        ("SOFTWARE", "[NUMBERS]"),
-        "Version of the nodes' kubelet, runtime, kernel or os; NUMBERS limits it to that many components",
-        _measure_version,
-    ),
-}
+@MEASURES.declare(
+    "version(SOFTWARE, [NUMBERS])",
+    TEXT,
+    "Version of the nodes' kubelet, runtime, kernel or os; NUMBERS limits it to that many components",
+)
+def _measure_version(subject: AuditSubject, software: str, numbers: str = "") -> Measurement:
+    """Measure the version of *software* on the nodes. *numbers* limits it to that many dot-separated components."""
+    check_word(software, SOFTWARE)
+    if numbers and not (numbers.isdecimal() and int(numbers)):
+        raise ValueError(f"expected the number of version components to compare, such as 2, got {numbers!r}")
+    field, pattern = SOFTWARE[software]
+    statuses = [document.value.get("status") or {} for document in subject.case.objects if document.kind == "Node"]
+    written = sorted({str((status.get("nodeInfo") or {}).get(field) or "") for status in statuses})
+    full_versions = [match[0].strip() for text in written if (match := pattern.search(text))]
+    if not full_versions or len(full_versions) < len(written):
+        return not_measured(f"Not every node of the input has status.nodeInfo.{field}.", lacking=f"the nodes' {field}")
+    versions = sorted({".".join(version.split(".")[: int(numbers) if numbers else None]) for version in full_versions})
+    return Measurement(
+        value=", ".join(versions),
+        evidence=f"The {field} of the nodes is {listed(written, 2)}.",
+        read_from=object_lines(subject, "Node", sorted(require_node_names(subject, "*")), "status", "nodeInfo", field),
+    )

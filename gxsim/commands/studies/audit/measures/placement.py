@@ -4,12 +4,11 @@ import math
 from collections import Counter
 from collections.abc import Callable, Sequence
 from dataclasses import replace
-from functools import partial
 
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.commands.studies.audit.measure import Measurement, MeasureSpec
+from gxsim.commands.studies.audit.measure import Measurement, MeasureTopic
 from gxsim.commands.studies.audit.measures.selection import (
     BY_INPUT,
     BY_RULE,
@@ -28,6 +27,7 @@ from gxsim.model.k8s.pod import PodTemplate
 from gxsim.util.units import counted, listed
 
 NodeMaskFunction = Callable[[AuditSubject, PodTemplate], NDArray[np.bool_]]
+MEASURES = MeasureTopic()
 
 
 def _assumed_placement_source(subject: AuditSubject, pods: Sequence[DesiredPod]) -> str:
@@ -38,6 +38,7 @@ def _assumed_placement_source(subject: AuditSubject, pods: Sequence[DesiredPod])
     return listed(sorted({placement_source(subject, pod) for pod in pods if pod.node} - {BY_INPUT, BY_RULE}) or [""])
 
 
+@MEASURES.declare("nodes_of(PODS)", NAMES, "The nodes on which these pods run")
 def _measure_nodes(subject: AuditSubject, patterns: str) -> Measurement:
     """Measure the nodes on which the pods of the matching workloads run."""
     pods = require_pods(subject, patterns)
@@ -54,8 +55,22 @@ def _strictly_preferred_nodes(subject: AuditSubject, template: PodTemplate) -> N
     return best & bool((allowed_nodes(subject, template) & ~best).any())
 
 
+@MEASURES.declare(
+    "preferred_nodes(PODS)",
+    NAMES,
+    "The allowed nodes that the preferred node affinity of any of these pods ranks above the others",
+    node_mask=_strictly_preferred_nodes,
+    verb="prefers",
+)
+@MEASURES.declare(
+    "allowed_nodes(PODS)",
+    NAMES,
+    "The nodes that node selector and required node affinity allow for any of these pods",
+    node_mask=allowed_nodes,
+    verb="allows",
+)
 def _measure_affinity_nodes(
-    node_mask: NodeMaskFunction, verb: str, subject: AuditSubject, patterns: str
+    subject: AuditSubject, patterns: str, *, node_mask: NodeMaskFunction, verb: str
 ) -> Measurement:
     """Measure the nodes that *node_mask* selects for any matching pod. *verb* describes the rule in the evidence."""
     if not (pods := require_pods(subject, patterns)):
@@ -86,6 +101,25 @@ def _has_anti_affinity_to(subject: AuditSubject, template: PodTemplate, other: P
     )
 
 
+@MEASURES.declare("most_per_node(PODS)", NUMBER, "Maximum number of these pods on one node")
+def _measure_max_per_node(subject: AuditSubject, patterns: str) -> Measurement:
+    """Measure the largest number of matching pods on one node."""
+    pods = require_pods(subject, patterns)
+    by_node = Counter(pod.node for pod in pods if pod.node)
+    evidence = f"{counted(by_node.total(), 'pod')} on {counted(len(by_node), 'node')}"
+    measured = Measurement(value=max(by_node.values(), default=0), evidence="", command=subject.command("place", "-v"))
+    measured = qualify_if_pending(subject, pods, measured)
+    if subject.cached(_measure_kept_apart, patterns).value:
+        return replace(measured, evidence=f"{evidence}; scheduling rules keep them on separate nodes.")
+    if not (source := _assumed_placement_source(subject, pods)):
+        return replace(measured, evidence=f"{evidence}; no required anti-affinity keeps them apart.")
+    evidence += f", as decided by {source}; no required anti-affinity keeps replacement pods apart."
+    allowed = np.any([subject.cached(allowed_nodes, pod.template) for pod in pods], axis=0)
+    lower = math.ceil(by_node.total() / max(int(allowed.sum()), len(by_node)))  # even with a perfect spread
+    return replace(measured, evidence=evidence, depends_on=source, bounds=(lower, by_node.total()))
+
+
+@MEASURES.declare("kept_apart(PODS)", TRUTH, "Whether required anti-affinity keeps them on separate nodes")
 def _measure_kept_apart(subject: AuditSubject, patterns: str) -> Measurement:
     """Measure whether required anti-affinity keeps all matching pods on different nodes."""
     if not (pods := require_pods(subject, patterns)):
@@ -112,42 +146,3 @@ def _measure_kept_apart(subject: AuditSubject, patterns: str) -> Measurement:
     return Measurement(
         value=True, evidence=f"Scheduling rules keep the pods of {patterns} on separate nodes.", read_from=lines
     )
-
-
-def _measure_max_per_node(subject: AuditSubject, patterns: str) -> Measurement:
-    """Measure the largest number of matching pods on one node."""
-    pods = require_pods(subject, patterns)
-    by_node = Counter(pod.node for pod in pods if pod.node)
-    evidence = f"{counted(by_node.total(), 'pod')} on {counted(len(by_node), 'node')}"
-    measured = Measurement(value=max(by_node.values(), default=0), evidence="", command=subject.command("place", "-v"))
-    measured = qualify_if_pending(subject, pods, measured)
-    if subject.cached(_measure_kept_apart, patterns).value:
-        return replace(measured, evidence=f"{evidence}; scheduling rules keep them on separate nodes.")
-    if not (source := _assumed_placement_source(subject, pods)):
-        return replace(measured, evidence=f"{evidence}; no required anti-affinity keeps them apart.")
-    evidence += f", as decided by {source}; no required anti-affinity keeps replacement pods apart."
-    allowed = np.any([subject.cached(allowed_nodes, pod.template) for pod in pods], axis=0)
-    lower = math.ceil(by_node.total() / max(int(allowed.sum()), len(by_node)))  # even with a perfect spread
-    return replace(measured, evidence=evidence, depends_on=source, bounds=(lower, by_node.total()))
-
-
-_PODS = ("PODS",)
-MEASURES = {
-    "nodes_of": MeasureSpec(NAMES, _PODS, "The nodes on which these pods run", _measure_nodes),
-    "allowed_nodes": MeasureSpec(
-        NAMES,
-        _PODS,
-        "The nodes that node selector and required node affinity allow for any of these pods",
-        partial(_measure_affinity_nodes, allowed_nodes, "allows"),
-    ),
-    "preferred_nodes": MeasureSpec(
-        NAMES,
-        _PODS,
-        "The allowed nodes that the preferred node affinity of any of these pods ranks above the others",
-        partial(_measure_affinity_nodes, _strictly_preferred_nodes, "prefers"),
-    ),
-    "most_per_node": MeasureSpec(NUMBER, _PODS, "Maximum number of these pods on one node", _measure_max_per_node),
-    "kept_apart": MeasureSpec(
-        TRUTH, _PODS, "Whether required anti-affinity keeps them on separate nodes", _measure_kept_apart
-    ),
-}

@@ -3,14 +3,13 @@
 from collections import defaultdict
 from collections.abc import Callable, Iterator
 from fnmatch import fnmatchcase
-from functools import partial
 from typing import Any
 
 from gxsim.analysis.inputs.rbac.accounts import known_accounts
 from gxsim.analysis.inputs.rbac.authorizer import Grant
 from gxsim.analysis.inputs.rbac.privileges import makes_account_admin
 from gxsim.commands.changes.review.base.inspection import Inspection
-from gxsim.commands.studies.audit.measure import Measurement, MeasureSpec, not_measured
+from gxsim.commands.studies.audit.measure import Measurement, MeasureTopic, not_measured
 from gxsim.commands.studies.audit.quantities import NAMES, NUMBER, TEXT, TRUTH
 from gxsim.commands.studies.audit.source_lines import SourceLines, container_lines
 from gxsim.commands.studies.audit.subject import AuditSubject
@@ -18,6 +17,8 @@ from gxsim.kube.apiserver import pod_security_checks
 from gxsim.loader.files.fields import suggest_name
 from gxsim.model.k8s.rbac import ACCOUNT
 from gxsim.util.units import counted, listed
+
+MEASURES = MeasureTopic()
 
 
 def _inspection(subject: AuditSubject) -> Inspection:
@@ -29,6 +30,7 @@ def _matches(key: str, patterns: str) -> bool:
     return any(fnmatchcase(key if "/" in pattern else key.partition("/")[2], pattern) for pattern in patterns.split())
 
 
+@MEASURES.declare("accounts(ACCOUNTS)", NUMBER, "ServiceAccounts that match NAME or NAMESPACE/NAME")
 def _measure_accounts(subject: AuditSubject, patterns: str) -> Measurement:
     """Measure the number of ServiceAccounts that match *patterns*."""
     cluster = subject.case.cluster
@@ -43,8 +45,27 @@ def _measure_accounts(subject: AuditSubject, patterns: str) -> Measurement:
     return Measurement(value=len(keys), evidence=evidence, command=subject.command("can-i", "--list", "--as", keys[0]))
 
 
+def _is_cross_namespace(grant: Grant, namespace: str) -> bool:
+    """Return True if *grant* reaches outside *namespace*. Built-in grants such as discovery do not count."""
+    return grant.namespace != namespace and bool(grant.rule.resources) and not grant.is_built_in
+
+
+@MEASURES.declare(
+    "accounts_across_namespaces(ACCOUNTS)",
+    NUMBER,
+    "Matching accounts with permissions outside their namespace, beyond the defaults",
+    predicate=_is_cross_namespace,
+    action="use the API outside its namespace",
+)
+@MEASURES.declare(
+    "cluster_admins(ACCOUNTS)",
+    NUMBER,
+    "Matching accounts with cluster-admin permissions; `gxsim check` lists escalation paths",
+    predicate=lambda grant, _: makes_account_admin(grant),
+    action="do everything in the cluster",
+)
 def _measure_accounts_with(
-    predicate: Callable[[Grant, str], bool], action: str, subject: AuditSubject, patterns: str
+    subject: AuditSubject, patterns: str, *, predicate: Callable[[Grant, str], bool], action: str
 ) -> Measurement:
     """Measure how many matching accounts have a grant for which ``predicate(grant, namespace)`` is true.
 
@@ -68,11 +89,6 @@ def _measure_accounts_with(
     return Measurement(
         value=len(holders), evidence=evidence, command=subject.command("can-i", "--list", "--as", holders[0].key)
     )
-
-
-def _is_cross_namespace(grant: Grant, namespace: str) -> bool:
-    """Return True if *grant* reaches outside *namespace*. Built-in grants such as discovery do not count."""
-    return grant.namespace != namespace and bool(grant.rule.resources) and not grant.is_built_in
 
 
 def _security_settings(subject: AuditSubject, patterns: str, *steps: str) -> Iterator[tuple[str, Any]]:
@@ -122,11 +138,13 @@ def _format_setting(value: Any) -> str:
     return str(value).lower() if isinstance(value, bool) else str(value)
 
 
+@MEASURES.declare("runs_as_non_root(WORKLOADS)", TRUTH, "Whether every container has runAsNonRoot")
 def _measure_run_as_non_root(subject: AuditSubject, patterns: str) -> Measurement:
     values, evidence, lines = _summarize_setting(subject, patterns, "runAsNonRoot")
     return Measurement(value=all(values), evidence=evidence, read_from=lines)
 
 
+@MEASURES.declare("runs_as_user(WORKLOADS)", NUMBER, "The runAsUser of each container")
 def _measure_run_as_user(subject: AuditSubject, patterns: str) -> Measurement:
     values, evidence, lines = _summarize_setting(subject, patterns, "runAsUser")
     if None in values:
@@ -134,11 +152,15 @@ def _measure_run_as_user(subject: AuditSubject, patterns: str) -> Measurement:
     return Measurement(value=(min(values), max(values)), is_per_object=True, evidence=evidence, read_from=lines)
 
 
+@MEASURES.declare(
+    "allows_privilege_escalation(WORKLOADS)", TRUTH, "Whether any container lacks `allowPrivilegeEscalation: false`"
+)
 def _measure_privilege_escalation(subject: AuditSubject, patterns: str) -> Measurement:
     values, evidence, lines = _summarize_setting(subject, patterns, "allowPrivilegeEscalation")
     return Measurement(value=values != [False], evidence=evidence, read_from=lines)
 
 
+@MEASURES.declare("dropped_capabilities(WORKLOADS)", NAMES, "Capabilities that every container drops")
 def _measure_dropped_capabilities(subject: AuditSubject, patterns: str) -> Measurement:
     """Measure the capabilities that every matching container drops."""
     values, evidence, lines = _summarize_setting(subject, patterns, "capabilities", "drop")
@@ -149,41 +171,7 @@ def _measure_dropped_capabilities(subject: AuditSubject, patterns: str) -> Measu
     )
 
 
+@MEASURES.declare("seccomp_profile(WORKLOADS)", TEXT, "Seccomp profile types of the containers")
 def _measure_seccomp_profile(subject: AuditSubject, patterns: str) -> Measurement:
     values, evidence, lines = _summarize_setting(subject, patterns, "seccompProfile", "type")
     return Measurement(value=", ".join(sorted(map(_format_setting, values))), evidence=evidence, read_from=lines)
-
-
-MEASURES = {
-    "accounts": MeasureSpec(
-        NUMBER, ("ACCOUNTS",), "ServiceAccounts that match NAME or NAMESPACE/NAME", _measure_accounts
-    ),
-    "cluster_admins": MeasureSpec(
-        NUMBER,
-        ("ACCOUNTS",),
-        "Matching accounts with cluster-admin permissions; `gxsim check` lists escalation paths",
-        partial(_measure_accounts_with, lambda grant, _: makes_account_admin(grant), "do everything in the cluster"),
-    ),
-    "accounts_across_namespaces": MeasureSpec(
-        NUMBER,
-        ("ACCOUNTS",),
-        "Matching accounts with permissions outside their namespace, beyond the defaults",
-        partial(_measure_accounts_with, _is_cross_namespace, "use the API outside its namespace"),
-    ),
-    "runs_as_non_root": MeasureSpec(
-        TRUTH, ("WORKLOADS",), "Whether every container has runAsNonRoot", _measure_run_as_non_root
-    ),
-    "runs_as_user": MeasureSpec(NUMBER, ("WORKLOADS",), "The runAsUser of each container", _measure_run_as_user),
-    "allows_privilege_escalation": MeasureSpec(
-        TRUTH,
-        ("WORKLOADS",),
-        "Whether any container lacks `allowPrivilegeEscalation: false`",
-        _measure_privilege_escalation,
-    ),
-    "dropped_capabilities": MeasureSpec(
-        NAMES, ("WORKLOADS",), "Capabilities that every container drops", _measure_dropped_capabilities
-    ),
-    "seccomp_profile": MeasureSpec(
-        TEXT, ("WORKLOADS",), "Seccomp profile types of the containers", _measure_seccomp_profile
-    ),
-}

@@ -3,7 +3,7 @@
 import math
 from dataclasses import replace
 
-from gxsim.commands.studies.audit.measure import Measurement, MeasureSpec, not_measured
+from gxsim.commands.studies.audit.measure import Measurement, MeasureTopic, not_measured
 from gxsim.commands.studies.audit.measures.selection import (
     LIMITS,
     REQUESTS,
@@ -22,6 +22,8 @@ from gxsim.kube.apiserver.admission_context import object_namespace
 from gxsim.kube.apiserver.quota import parse_quota
 from gxsim.kube.controllers.workloads.deployment import resolve_int_or_percent
 from gxsim.util.units import counted
+
+MEASURES = MeasureTopic()
 
 
 def _measure_hard_limit(subject: AuditSubject, namespace: str, kind: ValueKind, keys: tuple[str, ...]) -> Measurement:
@@ -48,6 +50,7 @@ def _measure_hard_limit(subject: AuditSubject, namespace: str, kind: ValueKind, 
     )
 
 
+@declare_per_resource(MEASURES, "{}_quota(NAMESPACE, COUNTING)", "ResourceQuota on {} requests or limits")
 def _measure_resource_quota(
     resource: MeasuredResource, subject: AuditSubject, namespace: str, counting: str
 ) -> Measurement:
@@ -59,11 +62,17 @@ def _measure_resource_quota(
     return _measure_hard_limit(subject, namespace, resource.kind, keys)
 
 
+@MEASURES.declare(
+    "count_quota(NAMESPACE, OBJECTS)",
+    NUMBER,
+    "ResourceQuota on an object count, such as pods or persistentvolumeclaims",
+)
 def _measure_count_quota(subject: AuditSubject, namespace: str, plural: str) -> Measurement:
     """Measure the quota of *namespace* on the number of objects called *plural*, such as ``pods``."""
     return _measure_hard_limit(subject, namespace, NUMBER, (plural, f"count/{plural}"))
 
 
+@MEASURES.declare("claim_count(PODS)", NUMBER, "PVCs that these workloads request, admitted or not")
 def _measure_pvc_count(subject: AuditSubject, patterns: str) -> Measurement:
     """Measure the number of PVCs that the matching workloads request, admitted or not."""
     pvcs = matching_pvcs(subject, patterns)
@@ -76,6 +85,11 @@ def _measure_pvc_count(subject: AuditSubject, patterns: str) -> Measurement:
     )
 
 
+@declare_per_resource(
+    MEASURES,
+    "rollout_{}(PODS, COUNTING)",
+    "Their {} requests or limits during rollouts, from one Deployment to all at once",
+)
 def _measure_rollout_peak(
     resource: MeasuredResource, subject: AuditSubject, patterns: str, counting: str
 ) -> Measurement:
@@ -107,25 +121,3 @@ def _measure_rollout_peak(
     if with_one < with_all:
         needed = replace(needed, depends_on="how many Deployments roll out at once", bounds=(with_one, with_all))
     return qualify_if_partial_snapshot(subject, patterns, needed)
-
-
-MEASURES = {
-    **declare_per_resource(
-        "{}_quota", ("NAMESPACE", "COUNTING"), "ResourceQuota on {} requests or limits", _measure_resource_quota
-    ),
-    "count_quota": MeasureSpec(
-        NUMBER,
-        ("NAMESPACE", "OBJECTS"),
-        "ResourceQuota on an object count, such as pods or persistentvolumeclaims",
-        _measure_count_quota,
-    ),
-    "claim_count": MeasureSpec(
-        NUMBER, ("PODS",), "PVCs that these workloads request, admitted or not", _measure_pvc_count
-    ),
-    **declare_per_resource(
-        "rollout_{}",
-        ("PODS", "COUNTING"),
-        "Their {} requests or limits during rollouts, from one Deployment to all at once",
-        _measure_rollout_peak,
-    ),
-}

@@ -16,7 +16,7 @@ from gxsim.commands.failures.availability.rates import KINDS, TARGETS, assumed_k
 from gxsim.commands.failures.availability.structure import ClusterFaultTree, build_fault_tree
 from gxsim.commands.failures.availability.subjects import SUBJECT_KINDS
 from gxsim.commands.failures.availability.tables import AFTER_REPAIR, BEFORE_REPAIR, NOT_BY_ITSELF, recovery_rows
-from gxsim.commands.studies.audit.measure import Measurement, MeasureSpec, not_measured
+from gxsim.commands.studies.audit.measure import Measurement, MeasureTopic, not_measured
 from gxsim.commands.studies.audit.measures.runs import (
     describe_assumed_placement,
     qualify_by_startup_time,
@@ -53,6 +53,7 @@ _RECOVERS = {
     AFTER_REPAIR: "recovered after the repair",
     NOT_BY_ITSELF: "needed manual recovery",
 }
+MEASURES = MeasureTopic()
 
 
 class MinAvailable(NamedTuple):
@@ -86,6 +87,9 @@ def _restart_times(result: Result, workloads: set[str]) -> Iterator[tuple[float,
         yield min(start_s - row.lost_s, upper_s), row
 
 
+@MEASURES.declare(
+    "restarted(PODS)", DURATION, "Longest time from a pod's failure in the run until its containers restart"
+)
 def _measure_restart_time(subject: AuditSubject, patterns: str) -> Measurement:
     """Measure the longest time from the failure of a matching pod until its containers start again."""
     workloads, results = require_pvc_owners(subject, patterns), subject.cached(simulate_with_seeds)
@@ -103,6 +107,11 @@ def _measure_restart_time(subject: AuditSubject, patterns: str) -> Measurement:
     )
 
 
+@MEASURES.declare(
+    "rescheduled(PODS)",
+    DURATION,
+    "Longest time until a pod from a failed node serves on another node; never if it is not rescheduled",
+)
 def _measure_reschedule_time(subject: AuditSubject, patterns: str) -> Measurement:
     """Measure the longest time until a matching pod from a failed node serves on another node."""
     workloads, results = require_pvc_owners(subject, patterns), subject.cached(simulate_with_seeds)
@@ -162,6 +171,9 @@ def _min_available(subject: AuditSubject, workload: Workload) -> MinAvailable:
     return MinAvailable(workload.name, replicas, min(max(replicas - max_unavailable, 0), up), min(max(kept), up), lines)
 
 
+@MEASURES.declare(
+    "stay_available(PODS)", NUMBER, "Fewest pods of a workload that its update strategy and its PDB keep available"
+)
 def _measure_min_available(subject: AuditSubject, patterns: str) -> Measurement:
     """Measure the fewest pods that any matching workload keeps available in an update or a drain."""
     names, workloads = require_pvc_owners(subject, patterns), subject.placed.state.cluster.workloads
@@ -189,29 +201,6 @@ def _failure_rate(subject: AuditSubject, target: str) -> FailureRate | None:
     return next((rate for rate in subject.case.model.failure_rates if rate.target == target), None)
 
 
-def _measure_repair_time(subject: AuditSubject, target: str) -> Measurement:
-    """Measure the MTTR of *target*. It is only an input, so the verdict is "depends"."""
-    rate, lacking = _failure_rate(subject, target), f"how long a {target} repair takes in production"
-    if rate is None:
-        return not_measured(f"The Model's failureRates have no entry for {target}.", lacking=lacking)
-    evidence = f"The Model sets {format_range(DURATION, *rate.mttr_s)}; the cluster cannot confirm it."
-    lines = entry_lines(subject, "failureRates", "mttr", target=target)
-    return Measurement(value=rate.mttr_s, evidence=evidence, depends_on=lacking, read_from=lines)
-
-
-def _measure_daily_failures(subject: AuditSubject, target: str) -> Measurement:
-    """Measure the fraction of *target* components that fail per day.
-
-    It is only an input, so the verdict is "depends".
-    """
-    rate, lacking = _failure_rate(subject, target), f"how often a {target} fails in production"
-    if rate is None or rate.mtbf_s is None:
-        return not_measured(f"The Model's failureRates have no mtbf for {target}.", lacking=lacking)
-    evidence = f"The Model sets an MTBF of {human_duration(rate.mtbf_s)}; the cluster cannot confirm it."
-    lines = entry_lines(subject, "failureRates", "mtbf", target=target)
-    return Measurement(value=DAY_S / rate.mtbf_s, evidence=evidence, depends_on=lacking, read_from=lines)
-
-
 def _worst_uptime_row(result: Result, pattern: str) -> UptimeRow:
     """Return the ``uptime`` row of the matching Service with the most downtime. Raises ValueError if none matches."""
     with_pods = {row.service for row in SERVICES.read(result.tables)}
@@ -221,6 +210,13 @@ def _worst_uptime_row(result: Result, pattern: str) -> UptimeRow:
     return max(matching, key=lambda row: row.failing_s)
 
 
+@MEASURES.declare(
+    "availability(SERVICES)",
+    SHARE,
+    "Fraction of time that a Service is up: at the `mtbf` of the scenario's faults, else at the Model's "
+    "`failureRates`; it depends where these are absent or assumed",
+    is_minimum=True,
+)
 def _measure_availability(subject: AuditSubject, pattern: str) -> Measurement:
     """Measure the availability of the worst Service that matches *pattern*.
 
@@ -333,6 +329,12 @@ def _measure_long_run_availability(subject: AuditSubject, pattern: str) -> Measu
     )
 
 
+@MEASURES.declare(
+    "recovery_time(TARGET, PODS)",
+    DURATION,
+    "Longest time until a replica serves again after any one `node`, `pod` or other target of `failureRates` "
+    "fails, as `gxsim availability` simulates them; it depends where a replica waits for the repair",
+)
 def measure_recovery_time(subject: AuditSubject, target: str, patterns: str) -> Measurement:
     """Measure how long the slowest replica of the matching workloads is down after any one *target* fails."""
     kinds, command = {name: kind for kind, name in TARGETS.items()}, subject.command("availability", "-v")
@@ -388,42 +390,29 @@ def _build_fault_tree(subject: AuditSubject, *kinds: str) -> ClusterFaultTree | 
         return error
 
 
-MEASURES = {
-    "restarted": MeasureSpec(
-        DURATION,
-        ("PODS",),
-        "Longest time from a pod's failure in the run until its containers restart",
-        _measure_restart_time,
-    ),
-    "rescheduled": MeasureSpec(
-        DURATION,
-        ("PODS",),
-        "Longest time until a pod from a failed node serves on another node; never if it is not rescheduled",
-        _measure_reschedule_time,
-    ),
-    "stay_available": MeasureSpec(
-        NUMBER,
-        ("PODS",),
-        "Fewest pods of a workload that its update strategy and its PDB keep available",
-        _measure_min_available,
-    ),
-    "availability": MeasureSpec(
-        SHARE,
-        ("SERVICES",),
-        "Fraction of time that a Service is up: at the `mtbf` of the scenario's faults, else at the Model's "
-        "`failureRates`; it depends where these are absent or assumed",
-        _measure_availability,
-        is_minimum=True,
-    ),
-    "recovery_time": MeasureSpec(
-        DURATION,
-        ("TARGET", "PODS"),
-        "Longest time until a replica serves again after any one `node`, `pod` or other target of `failureRates` "
-        "fails, as `gxsim availability` simulates them; it depends where a replica waits for the repair",
-        measure_recovery_time,
-    ),
-    "repair_time": MeasureSpec(
-        DURATION, ("TARGET",), "Time to repair a `node`, `pod`, `disk` or `region`", _measure_repair_time
-    ),
-    "daily_failures": MeasureSpec(SHARE, ("TARGET",), "Fraction of TARGET that fails per day", _measure_daily_failures),
-}
+# ---- failure rates of the Model --------------------------------------------------------------------------------------
+
+
+@MEASURES.declare("repair_time(TARGET)", DURATION, "Time to repair a `node`, `pod`, `disk` or `region`")
+def _measure_repair_time(subject: AuditSubject, target: str) -> Measurement:
+    """Measure the MTTR of *target*. It is only an input, so the verdict is "depends"."""
+    rate, lacking = _failure_rate(subject, target), f"how long a {target} repair takes in production"
+    if rate is None:
+        return not_measured(f"The Model's failureRates have no entry for {target}.", lacking=lacking)
+    evidence = f"The Model sets {format_range(DURATION, *rate.mttr_s)}; the cluster cannot confirm it."
+    lines = entry_lines(subject, "failureRates", "mttr", target=target)
+    return Measurement(value=rate.mttr_s, evidence=evidence, depends_on=lacking, read_from=lines)
+
+
+@MEASURES.declare("daily_failures(TARGET)", SHARE, "Fraction of TARGET that fails per day")
+def _measure_daily_failures(subject: AuditSubject, target: str) -> Measurement:
+    """Measure the fraction of *target* components that fail per day.
+
+    It is only an input, so the verdict is "depends".
+    """
+    rate, lacking = _failure_rate(subject, target), f"how often a {target} fails in production"
+    if rate is None or rate.mtbf_s is None:
+        return not_measured(f"The Model's failureRates have no mtbf for {target}.", lacking=lacking)
+    evidence = f"The Model sets an MTBF of {human_duration(rate.mtbf_s)}; the cluster cannot confirm it."
+    lines = entry_lines(subject, "failureRates", "mtbf", target=target)
+    return Measurement(value=DAY_S / rate.mtbf_s, evidence=evidence, depends_on=lacking, read_from=lines)

@@ -2,7 +2,7 @@
 
 import math
 
-from gxsim.commands.studies.audit.measure import Measurement, MeasureSpec, is_assumed, not_measured
+from gxsim.commands.studies.audit.measure import Measurement, MeasureTopic, is_assumed, not_measured
 from gxsim.commands.studies.audit.measures.latency import baseline_health, format_ms, look_up, simulate_baseline
 from gxsim.commands.studies.audit.quantities import NUMBER, RATE, TEXT
 from gxsim.commands.studies.audit.source_lines import entry_lines, object_lines
@@ -15,8 +15,10 @@ from gxsim.traffic.topology.endpoints import service_endpoints
 
 REGION = Network.__dataclass_fields__["region_label"].default
 BALANCING = {"random": "random, iptables", "roundRobin": "round robin, IPVS"}  # by ``Station.balancing``
+MEASURES = MeasureTopic()
 
 
+@MEASURES.declare("node_region(NODE)", TEXT, "The region label of a node")
 def _measure_node_region(subject: AuditSubject, name: str) -> Measurement:
     """Measure the region label of the node *name*."""
     network = subject.case.model.network
@@ -28,6 +30,7 @@ def _measure_node_region(subject: AuditSubject, name: str) -> Measurement:
     return Measurement(value=region, evidence=f"{name} has the label {label}={region}.", read_from=lines)
 
 
+@MEASURES.declare("entry_node(USERS)", TEXT, "The node whose address DNS gives a population, or `any`")
 def _measure_entry_node(subject: AuditSubject, name: str) -> Measurement:
     """Measure the node that DNS gives the population *name*, or ``any`` behind a load balancer."""
     model = subject.case.model
@@ -48,6 +51,7 @@ def _measure_entry_node(subject: AuditSubject, name: str) -> Measurement:
     )
 
 
+@MEASURES.declare("edge_rate_limit(EDGE)", RATE, "Request rate that an edge allows per address")
 def _measure_edge_rate_limit(subject: AuditSubject, name: str) -> Measurement:
     """Measure the requests per second that the edge *name* allows from one address."""
     if not subject.case.model.edges:
@@ -62,6 +66,7 @@ def _measure_edge_rate_limit(subject: AuditSubject, name: str) -> Measurement:
     return Measurement(value=edge.rate_limit, evidence=evidence, read_from=lines)
 
 
+@MEASURES.declare("route_port(PATH)", NUMBER, "NodePort of the first Service of a request path; 0: none")
 def _measure_node_port(subject: AuditSubject, name: str) -> Measurement:
     """Measure the NodePort of the first Service on the request path *name*, or 0 if it has none."""
     model, health = subject.case.model, subject.cached(baseline_health)
@@ -93,6 +98,12 @@ def _measure_node_port(subject: AuditSubject, name: str) -> Measurement:
     )
 
 
+@MEASURES.declare(
+    "balancing(SERVICE)",
+    TEXT,
+    "Load balancing of a Service: `random, iptables`, `round robin, IPVS`, `by client address`, or the policy "
+    "of an upstream",
+)
 def _measure_balancing(subject: AuditSubject, name: str) -> Measurement:
     """Measure how connections to the Service *name* are assigned to its pods."""
     service = look_up(name, subject.cached(baseline_health).intrinsic.services, "Service")
@@ -119,24 +130,3 @@ def _measure_balancing(subject: AuditSubject, name: str) -> Measurement:
         depends_on="" if station else "the mode of kube-proxy (balancing of a station in a Model)",
         read_from=lines,
     )
-
-
-MEASURES = {
-    "node_region": MeasureSpec(TEXT, ("NODE",), "The region label of a node", _measure_node_region),
-    "entry_node": MeasureSpec(
-        TEXT, ("USERS",), "The node whose address DNS gives a population, or `any`", _measure_entry_node
-    ),
-    "edge_rate_limit": MeasureSpec(
-        RATE, ("EDGE",), "Request rate that an edge allows per address", _measure_edge_rate_limit
-    ),
-    "route_port": MeasureSpec(
-        NUMBER, ("PATH",), "NodePort of the first Service of a request path; 0: none", _measure_node_port
-    ),
-    "balancing": MeasureSpec(
-        TEXT,
-        ("SERVICE",),
-        "Load balancing of a Service: `random, iptables`, `round robin, IPVS`, `by client address`, or the policy "
-        "of an upstream",
-        _measure_balancing,
-    ),
-}

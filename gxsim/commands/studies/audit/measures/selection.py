@@ -6,12 +6,12 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from fnmatch import fnmatchcase
 from functools import partial
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.commands.studies.audit.measure import Measurement, MeasureSpec
+from gxsim.commands.studies.audit.measure import MeasureFunction, Measurement, MeasureTopic
 from gxsim.commands.studies.audit.quantities import BYTES, CORES, ValueKind
 from gxsim.commands.studies.audit.source_lines import SourceLines, container_lines
 from gxsim.commands.studies.audit.subject import AuditSubject
@@ -49,17 +49,16 @@ RESOURCES = {"cpu": CPU, "memory": MEMORY}
 
 
 def declare_per_resource(
-    name: str,
-    arguments: tuple[str, ...],
-    meaning: str,
-    measure: Callable[..., Measurement],
-    resources: Mapping[str, MeasuredResource] = RESOURCES,
-) -> dict[str, MeasureSpec]:
-    """Declare *measure* for each of the *resources*, whose key replaces ``{}`` in *name* and *meaning*."""
-    return {
-        name.format(word): MeasureSpec(resource.kind, arguments, meaning.format(word), partial(measure, resource))
-        for word, resource in resources.items()
-    }
+    topic: MeasureTopic, usage: str, meaning: str, resources: Mapping[str, MeasuredResource] = RESOURCES, **bound: Any
+) -> Callable[[MeasureFunction], MeasureFunction]:
+    """Return a decorator that declares a measure for each of *resources*, whose key replaces ``{}`` in the texts."""
+
+    def add(measure: MeasureFunction) -> MeasureFunction:
+        for word, resource in resources.items():
+            topic.declare(usage.format(word), resource.kind, meaning.format(word), **bound)(partial(measure, resource))
+        return measure
+
+    return add
 
 
 class DesiredPod(NamedTuple):

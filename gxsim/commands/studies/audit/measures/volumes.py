@@ -1,9 +1,8 @@
 """Measures of PVCs: their sizes, access modes and StorageClasses."""
 
 from collections.abc import Callable
-from functools import partial
 
-from gxsim.commands.studies.audit.measure import Measurement, MeasureSpec, not_measured
+from gxsim.commands.studies.audit.measure import Measurement, MeasureTopic, not_measured
 from gxsim.commands.studies.audit.measures.selection import require_workloads
 from gxsim.commands.studies.audit.quantities import BYTES, NAMES, SHARE, TRUTH
 from gxsim.commands.studies.audit.source_lines import object_lines, workload_lines
@@ -14,6 +13,8 @@ from gxsim.simulation.storage.byte_format import format_decimal_bytes
 from gxsim.simulation.storage.estimates import NO_DISK_SIZE, format_pvc_sizes, total_disk_bytes
 from gxsim.simulation.storage.volume_locations import RequestedPvc, find_volume_locations, requested_pvcs
 from gxsim.util.units import human_bytes, listed
+
+MEASURES = MeasureTopic()
 
 
 def _requested_pvcs(subject: AuditSubject) -> dict[str, RequestedPvc]:
@@ -67,6 +68,11 @@ def _format_total(total_bytes: int) -> str:
     )
 
 
+@MEASURES.declare(
+    "claimed(PODS, [NODE])",
+    BYTES,
+    "Total size of the PVCs that these workloads request, admitted or not; with NODE, of those on its disk",
+)
 def _measure_total_size(subject: AuditSubject, patterns: str, node: str = "") -> Measurement:
     """Measure the total size of the PVCs of the matching workloads. With *node*, count only those on its disk."""
     pvcs = matching_pvcs(subject, patterns, node)
@@ -81,6 +87,7 @@ def _measure_total_size(subject: AuditSubject, patterns: str, node: str = "") ->
     )
 
 
+@MEASURES.declare("claim_size(PODS)", BYTES, "Size of each PVC of these workloads")
 def _measure_pvc_size(subject: AuditSubject, patterns: str) -> Measurement:
     """Measure the size of each PVC of the matching workloads."""
     pvcs = matching_pvcs(subject, patterns)
@@ -93,6 +100,8 @@ def _measure_pvc_size(subject: AuditSubject, patterns: str) -> Measurement:
     )
 
 
+@MEASURES.declare("unclaimed(PODS)", BYTES, "Disk space on all nodes that their PVCs do not request", left=True)
+@MEASURES.declare("claimed_share(PODS)", SHARE, "`claimed`, as a share of the disks of all nodes", left=False)
 def _measure_disk_share(subject: AuditSubject, patterns: str, *, left: bool) -> Measurement:
     """Measure the fraction of all node disks that the matching PVCs request or, with *left*, the remaining bytes."""
     pvcs, disks = matching_pvcs(subject, patterns), total_disk_bytes(subject.placed.state)
@@ -120,6 +129,7 @@ def _unknown_if_assumed(pvcs: list[Claim], patterns: str) -> Measurement | None:
     return not_measured(f"The input does not show the PVCs of {patterns}.", lacking="the PVCs")
 
 
+@MEASURES.declare("access_modes(PODS)", NAMES, "Access modes of their PVCs")
 def _measure_access_modes(subject: AuditSubject, patterns: str) -> Measurement:
     """Measure the access modes of the PVCs of the matching workloads."""
     pvcs = _existing_pvcs(subject, patterns)
@@ -142,8 +152,29 @@ def _stateful_sets_with_pvcs(subject: AuditSubject, patterns: str) -> list[str]:
     ]
 
 
+@MEASURES.declare(
+    "expandable(PODS)",
+    TRUTH,
+    "Whether the StorageClasses of all their PVCs allow a volume to be expanded",
+    field="allowVolumeExpansion",
+    read=lambda storage_class: storage_class.allow_volume_expansion,
+)
+@MEASURES.declare(
+    "reclaim_policy(PODS)",
+    NAMES,
+    "Reclaim policies of the StorageClasses of their PVCs",
+    field="reclaimPolicy",
+    read=lambda storage_class: storage_class.reclaim_policy,
+)
+@MEASURES.declare(
+    "provisioner(PODS)",
+    NAMES,
+    "Provisioners of the StorageClasses of their PVCs",
+    field="provisioner",
+    read=lambda storage_class: storage_class.provisioner,
+)
 def _measure_storage_class(
-    field: str, read: Callable[[StorageClass], str | bool], subject: AuditSubject, patterns: str
+    subject: AuditSubject, patterns: str, *, field: str, read: Callable[[StorageClass], str | bool]
 ) -> Measurement:
     """Measure a *field* of the StorageClasses of the matching PVCs: its values, or for a flag, whether all set it."""
     state, pvcs = subject.placed.state, _existing_pvcs(subject, patterns)
@@ -168,44 +199,3 @@ def _measure_storage_class(
         f"{local} of its {len(pvcs)} PVCs are tied to one node's disk.",
         read_from=object_lines(subject, "StorageClass", names, field),
     )
-
-
-MEASURES = {
-    "claimed": MeasureSpec(
-        BYTES,
-        ("PODS", "[NODE]"),
-        "Total size of the PVCs that these workloads request, admitted or not; with NODE, of those on its disk",
-        _measure_total_size,
-    ),
-    "claim_size": MeasureSpec(BYTES, ("PODS",), "Size of each PVC of these workloads", _measure_pvc_size),
-    "claimed_share": MeasureSpec(
-        SHARE, ("PODS",), "`claimed`, as a share of the disks of all nodes", partial(_measure_disk_share, left=False)
-    ),
-    "unclaimed": MeasureSpec(
-        BYTES,
-        ("PODS",),
-        "Disk space on all nodes that their PVCs do not request",
-        partial(_measure_disk_share, left=True),
-    ),
-    "access_modes": MeasureSpec(NAMES, ("PODS",), "Access modes of their PVCs", _measure_access_modes),
-    "provisioner": MeasureSpec(
-        NAMES,
-        ("PODS",),
-        "Provisioners of the StorageClasses of their PVCs",
-        partial(_measure_storage_class, "provisioner", lambda storage_class: storage_class.provisioner),
-    ),
-    "reclaim_policy": MeasureSpec(
-        NAMES,
-        ("PODS",),
-        "Reclaim policies of the StorageClasses of their PVCs",
-        partial(_measure_storage_class, "reclaimPolicy", lambda storage_class: storage_class.reclaim_policy),
-    ),
-    "expandable": MeasureSpec(
-        TRUTH,
-        ("PODS",),
-        "Whether the StorageClasses of all their PVCs allow a volume to be expanded",
-        partial(
-            _measure_storage_class, "allowVolumeExpansion", lambda storage_class: storage_class.allow_volume_expansion
-        ),
-    ),
-}

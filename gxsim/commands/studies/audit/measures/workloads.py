@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
 
-from gxsim.commands.studies.audit.measure import Measurement, MeasureSpec, not_measured
+from gxsim.commands.studies.audit.measure import Measurement, MeasureTopic, not_measured
 from gxsim.commands.studies.audit.measures.selection import (
     LIMITS,
     NOT_CREATED,
@@ -29,6 +29,7 @@ from gxsim.model.k8s.names import name_in
 from gxsim.util.units import counted, listed
 
 MAX_TERMS = 5  # of a sum that is written out
+MEASURES = MeasureTopic()
 
 
 def without_pods(patterns: str) -> Measurement:
@@ -64,6 +65,11 @@ def _pods_on(subject: AuditSubject, pods: list[DesiredPod], nodes: str) -> list[
     return [pod for pod in pods if names is None or pod.node in names]
 
 
+@MEASURES.declare(
+    "pods(PODS, [NODES])",
+    NUMBER,
+    "Pods that the workloads matching patterns such as `shop/*` request, admitted or not; with NODES, only there",
+)
 def _measure_pod_count(subject: AuditSubject, patterns: str, nodes: str = "") -> Measurement:
     """Measure the number of desired pods of the matching workloads, optionally only on the matching *nodes*."""
     pods = matching_pods(subject, patterns)
@@ -80,6 +86,7 @@ def _measure_pod_count(subject: AuditSubject, patterns: str, nodes: str = "") ->
     return qualify_if_partial_snapshot(subject, patterns, total)
 
 
+@MEASURES.declare("ready_pods(PODS)", NUMBER, "Ready pods; for manifests, pods that are scheduled")
 def _measure_ready_pods(subject: AuditSubject, patterns: str) -> Measurement:
     """Measure the number of Ready pods of the matching workloads."""
     pods = matching_pods(subject, patterns)
@@ -92,6 +99,7 @@ def _measure_ready_pods(subject: AuditSubject, patterns: str) -> Measurement:
     return qualify_if_pending(subject, pods, qualify_if_partial_snapshot(subject, patterns, measured))
 
 
+@MEASURES.declare("workload_kind(PODS)", TEXT, "Kind of these workloads, such as DaemonSet")
 def _measure_kind(subject: AuditSubject, patterns: str) -> Measurement:
     """Measure the kinds of the matching workloads, as comma-separated text."""
     if not (pods := require_pods(subject, patterns)):
@@ -101,6 +109,9 @@ def _measure_kind(subject: AuditSubject, patterns: str) -> Measurement:
     return Measurement(value=kinds, evidence=evidence, command=subject.command("place", "-v", "-o", "json"))
 
 
+@declare_per_resource(
+    MEASURES, "pod_{}(PODS, COUNTING)", "The {} of each of these pods; COUNTING is requests or limits"
+)
 def _measure_per_pod(resource: MeasuredResource, subject: AuditSubject, patterns: str, counting: str) -> Measurement:
     """Measure the requests or limits of *resource* of each matching pod.
 
@@ -115,6 +126,7 @@ def _measure_per_pod(resource: MeasuredResource, subject: AuditSubject, patterns
     return Measurement(value=(min(amounts), max(amounts)), is_per_object=True, evidence=evidence, read_from=lines)
 
 
+@declare_per_resource(MEASURES, "{}(PODS, COUNTING, [NODES])", "Sum of the {} requests or limits of these pods")
 def _measure_total(
     resource: MeasuredResource, subject: AuditSubject, patterns: str, counting: str, nodes: str = ""
 ) -> Measurement:
@@ -138,23 +150,3 @@ def _format_terms(resource: MeasuredResource, amounts: Sequence[float]) -> str:
     if not 0 < len(counts) <= MAX_TERMS:
         return f"those of {counted(len(amounts), 'pod')}"
     return " + ".join(f"{count} × {format_amount(resource.kind, amount)}" for amount, count in counts)
-
-
-MEASURES = {
-    "pods": MeasureSpec(
-        NUMBER,
-        ("PODS", "[NODES]"),
-        "Pods that the workloads matching patterns such as `shop/*` request, admitted or not; with NODES, only there",
-        _measure_pod_count,
-    ),
-    "ready_pods": MeasureSpec(
-        NUMBER, ("PODS",), "Ready pods; for manifests, pods that are scheduled", _measure_ready_pods
-    ),
-    "workload_kind": MeasureSpec(TEXT, ("PODS",), "Kind of these workloads, such as DaemonSet", _measure_kind),
-    **declare_per_resource(
-        "pod_{}", ("PODS", "COUNTING"), "The {} of each of these pods; COUNTING is requests or limits", _measure_per_pod
-    ),
-    **declare_per_resource(
-        "{}", ("PODS", "COUNTING", "[NODES]"), "Sum of the {} requests or limits of these pods", _measure_total
-    ),
-}
