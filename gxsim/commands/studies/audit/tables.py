@@ -2,7 +2,6 @@
 
 import os
 import shlex
-from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Annotated
@@ -13,6 +12,7 @@ from gxsim.commands.studies.audit.judging import ContradictionRow, JudgedAsserti
 from gxsim.commands.studies.audit.record import NOT_RECORDED, RecordVerdict
 from gxsim.loader.scenario.kinds import bundled_folder
 from gxsim.model.base.table import Row, Table, TableSchema
+from gxsim.util.grouping import group_by
 
 Records = Mapping[str, RecordVerdict]  # by claim ID
 _BY = ("gxsim audit",)
@@ -159,9 +159,7 @@ def summarize_values(assertions: Sequence[AssertionRow]) -> tuple[str, str]:
     Stated words stand for their conditions. An actual value is prefixed with its measure if the label does not imply
     it.
     """
-    by_label = defaultdict[str, list[AssertionRow]](list)
-    for row in assertions:
-        by_label[row.part].append(row)
+    by_label = group_by(assertions, lambda row: row.part)
     stated, actual = [], []
     for label, rows in by_label.items():
         names = [row.measure.partition("(")[0] for row in rows]

@@ -5,6 +5,8 @@ from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from typing import Annotated, Any, NamedTuple
 
+from msgspec import structs
+
 from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.base.runs.runner import SimulationStart
 from gxsim.analysis.base.runs.work_budget import SWEEP_WORK, WorkBudget, estimate_work
@@ -76,14 +78,6 @@ class FleetClusterRow(Row, frozen=True):
 CLUSTERS = TableSchema.of(FleetClusterRow, "clusters", given_by=("gxsim survive",))
 
 PER_CLUSTER_ARGUMENTS = ("label", "namespace")  # these may be invalid for one cluster and valid for others
-HEADROOM_COLUMNS = {  # column: (source column in the table of ``headroom``, value for a single-node cluster)
-    "room": ("fits", 0),
-    "room_limited": ("limited", False),
-    "room_limited_by": ("binds", "no node is left"),
-    "room_lost": ("worst_loss", ""),
-    "room_otherwise": ("other_fits", None),
-    "pending": ("pending", None),
-}
 
 
 class FleetMember(NamedTuple):
@@ -195,6 +189,7 @@ def _analyse_cluster(
         survival, owner_label_error = _survive_with_owners(case, survive)
         unsafe = survival.unsafe(ONE_NODE)
         owners = {owner for damage in unsafe for owner in survival.owners_of(damage.outages)}
+        taken_s = None if case.cluster.taken_unix_s is None else taken_unix_s(case)
         row = FleetClusterRow(
             cluster=name,
             safe=survival.is_safe,
@@ -207,15 +202,13 @@ def _analyse_cluster(
             failing_before=tuple(row.service for row in survival.failing_before.records()),
             down_before=tuple(survival.down_before),
             owners=tuple(sorted({*owners, *(str(row.owner) for row in survival.failing_before.records())} - {""})),
-            **_headroom_cells(case),
-            **_drain_cells(case, most),
-            **_age_cells(case, now_unix_s),
+            taken="" if taken_s is None else datetime.fromtimestamp(taken_s, UTC).strftime("%Y-%m-%dT%H:%M:%SZ"),
+            age_s=None if taken_s is None else float(round(now_unix_s - taken_s)),
             score_percent=survival.score.percent,
             resilient_percent=survival.resilient_percent,
         )
-    down_count = len(
-        {*(row.service for row in survival.failing_before.records()), *_worst_failure_outages(case, survival)}
-    )
+        row = _with_drains(_with_headroom(row, case), case, most)
+    down_count = len({*row.failing_before, *_worst_failure_outages(case, survival)})
     return FleetMember(row, replace(survival, scoring=None), down_count, owner_label_error, survival.score)
 
 
@@ -238,37 +231,28 @@ def _worst_failure_outages(case: Case, survival: Survival) -> list[str]:
     return [name for name in names if is_in_namespace(name, survival.namespace)]
 
 
-def _headroom_cells(case: Case) -> Mapping[str, Any]:
-    """Compute the cells on N-1 headroom."""
-    rows = (row for row in headroom(case).main_rows if (row.counting, row.situation) == ("requests", "n-1"))
-    row = next(rows, None)
-    cells = {name: getattr(row, column) if row else default for name, (column, default) in HEADROOM_COLUMNS.items()}
-    return cells | {"room_limited_by": str(cells["room_limited_by"])}
+def _with_headroom(row: FleetClusterRow, case: Case) -> FleetClusterRow:
+    """Return *row* with the cells on N-1 headroom."""
+    answers = (room for room in headroom(case).main_rows if (room.counting, room.situation) == ("requests", "n-1"))
+    if (room := next(answers, None)) is None:  # a single-node cluster
+        return structs.replace(row, room=0, room_limited=False, room_limited_by="no node is left")
+    row = structs.replace(row, room=room.fits, room_limited=room.limited, room_limited_by=str(room.binds))
+    return structs.replace(row, room_lost=room.worst_loss, room_otherwise=room.other_fits, pending=room.pending)
 
 
-def _drain_cells(case: Case, limit: int) -> Mapping[str, Any]:
-    """Compute the cells on blocked drains, simulating at most *limit* drains (0 for the default)."""
+def _with_drains(row: FleetClusterRow, case: Case, limit: int) -> FleetClusterRow:
+    """Return *row* with the cells on blocked drains, simulating at most *limit* drains (0 for the default)."""
     start = SimulationStart(case)
     budget, nodes = WorkBudget(SWEEP_WORK), len(start.state.nodes)
     drains = find_blocked_drains(
         start, limit or budget.count_runs(estimate_work(start.state), nodes, decides_verdict=True)
     )
     blockers = [blocker for node_blockers in drains.blockers.values() for blocker in node_blockers]
-    return {
-        "blocked_nodes": tuple(drains.blockers),
-        "drain_blockers": tuple(
-            dict.fromkeys(f"{blocker.pod} ({blocker.cause})" for blocker in blockers if blocker.pod)
-        ),
-        "drain_causes": tuple(dict.fromkeys(format_cause(blocker.cause) for blocker in blockers)),
-        "drains_not_played": drains.not_simulated,
-        "budgets_unknown": case.cluster.lacks("PodDisruptionBudget"),
-    }
-
-
-def _age_cells(case: Case, now_unix_s: float) -> Mapping[str, Any]:
-    """Compute the cells on when the snapshot was taken and how old it is. They are empty if that is unknown."""
-    if case.cluster.taken_unix_s is None:
-        return {"taken": "", "age_s": None}
-    taken_s = taken_unix_s(case)
-    taken = datetime.fromtimestamp(taken_s, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
-    return {"taken": taken, "age_s": float(round(now_unix_s - taken_s))}
+    return structs.replace(
+        row,
+        blocked_nodes=tuple(drains.blockers),
+        drain_blockers=tuple(dict.fromkeys(f"{blocker.pod} ({blocker.cause})" for blocker in blockers if blocker.pod)),
+        drain_causes=tuple(dict.fromkeys(format_cause(blocker.cause) for blocker in blockers)),
+        drains_not_played=drains.not_simulated,
+        budgets_unknown=case.cluster.lacks("PodDisruptionBudget"),
+    )

@@ -26,6 +26,7 @@ from gxsim.report.text.formatting import counted, duration, listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, drop_constant_columns, row
 from gxsim.report.text.short_names import list_whole_names
 from gxsim.report.text.table_drawing import draw_table
+from gxsim.util.grouping import group_by
 from gxsim.util.sentences import Option, Sentence
 
 MISMATCH = "MISMATCH"
@@ -153,9 +154,7 @@ def _pod_name(pod: ComparedPodRow) -> str:
 
 def _differences_table(pods: Sequence[ComparedPodRow]) -> Grid:
     """Tabulate the predicted and actual state of *pods*. Pods of a workload that differ in the same way share a row."""
-    groups = defaultdict[tuple[str, str, Cell, str], list[ComparedPodRow]](list)
-    for pod in pods:
-        groups[pod.workload, *_states(pod), pod.why].append(pod)
+    groups = group_by(pods, lambda pod: (pod.workload, *_states(pod), pod.why))
     rows = []
     for (workload, predicted, actual, why), group in groups.items():
         name = _pod_name(group[0]) if len(group) == 1 else f"{workload} ({len(group)} pods)"

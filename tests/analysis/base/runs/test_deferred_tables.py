@@ -11,7 +11,7 @@ import pytest
 import gxsim
 from gxsim.analysis.fit.checker import FitChecker
 from gxsim.analysis.questions.scenario import quorum_tables
-from gxsim.commands.studies.fleet.fleet import _headroom_cells
+from gxsim.commands.studies.fleet.fleet import FleetClusterRow, _with_headroom
 from gxsim.model.base.table import Joined, Row, Table, TableSchema
 from gxsim.notebook.reply import Reply
 from gxsim.simulation.results.scope import NamespaceScope
@@ -99,6 +99,6 @@ def test_a_fleet_report_fails_no_pairs_of_nodes(tmp_path):
     objects = [*(builders.node(name, cpu="4") for name in "abc"), builders.deployment("shop/web", 3, cpu="1")]
     path = builders.write_yaml(tmp_path / "cluster.yaml", objects)
     with patch.object(FitChecker, "reschedule", autospec=True, side_effect=FitChecker.reschedule) as simulate:
-        cells = _headroom_cells(gxsim.load(path))
+        row = _with_headroom(FleetClusterRow(cluster="shop"), gxsim.load(path))
     assert {len(call.args[1]) for call in simulate.call_args_list} == {1}
-    assert (cells["room"], type(cells["room_limited_by"])) == (5, str)
+    assert (row.room, type(row.room_limited_by)) == (5, str)

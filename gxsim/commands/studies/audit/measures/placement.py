@@ -24,6 +24,7 @@ from gxsim.commands.studies.audit.quantities import NAMES, NUMBER, TRUTH
 from gxsim.commands.studies.audit.source_lines import workload_lines
 from gxsim.commands.studies.audit.subject import AuditSubject
 from gxsim.model.k8s.pod import PodTemplate
+from gxsim.util.grouping import group_by
 from gxsim.util.units import counted, listed
 
 NodeMaskFunction = Callable[[AuditSubject, PodTemplate], NDArray[np.bool_]]
@@ -124,9 +125,7 @@ def _measure_kept_apart(subject: AuditSubject, patterns: str) -> Measurement:
     """Measure whether required anti-affinity keeps all matching pods on different nodes."""
     if not (pods := require_pods(subject, patterns)):
         return without_pods(patterns)
-    alike = dict[object, list[DesiredPod]]()
-    for pod in pods:
-        alike.setdefault((pod.workload, pod.template.pod_anti_affinity), []).append(pod)
+    alike = group_by(pods, lambda pod: (pod.workload, pod.template.pod_anti_affinity))
     samples = [pod for group in alike.values() for pod in group[:2]]
     together = (
         (first, second)

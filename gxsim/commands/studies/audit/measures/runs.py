@@ -34,23 +34,12 @@ _WITHOUT_FAULTS = (  # measures that are meaningful in a run without faults
     *("succeeded", "failed", "missed", "without_success", "completed_after"),
     *("p50", "p99", "answered", "attempts", "outbox", "projector_lag", "projection_age", "commit_p99"),
 )
-_RECOVERY_METRICS = (
-    "without",
-    "degraded",
-    "unavailable",
-    "no_endpoint",
-    "quorum_lost",
-)  # these end when a pod serves again
-_CUMULATIVE_METRICS = (
-    "restarts",
-    "degraded",
-    "undetected",
-    "full",
-    "stood_still",
-    "without_success",
-    "projector_lag",
-    "projection_age",
-)  # these grow for as long as the condition lasts
+# These end when a pod serves again.
+_RECOVERY_METRICS = ("without", "degraded", "unavailable", "no_endpoint", "quorum_lost")
+_CUMULATIVE_METRICS = (  # these grow for as long as the condition lasts
+    *("restarts", "degraded", "undetected", "full", "without_success"),
+    *("stood_still", "projector_lag", "projection_age"),
+)
 
 
 def simulate_once(subject: AuditSubject) -> Result:

@@ -1,6 +1,6 @@
 """Report of ``gxsim audit``: documented statements checked against the model and the recorded cluster."""
 
-from collections import Counter, defaultdict
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from textwrap import shorten
 
@@ -20,6 +20,7 @@ from gxsim.report.common.document import tables_document
 from gxsim.report.text.formatting import plural
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, headings, row
 from gxsim.report.text.table_drawing import draw_table
+from gxsim.util.grouping import group_by
 from gxsim.util.sentences import Option, Sentence, gxsim_command
 from gxsim.util.units import counted
 
@@ -86,7 +87,7 @@ def _claims_table(result: Audit, claims: Sequence[ClaimRow]) -> Grid:
 
     If the recorded cluster contradicts a statement, its values replace the model's and are marked with an asterisk.
     """
-    assertions = _assertions_by_id(result)
+    assertions = group_by(result.assertions.records(), lambda assertion: assertion.id)
     rows = []
     for claim in claims:
         verdict, parts = find_worst_verdict(claim), assertions[claim.id]
@@ -154,13 +155,6 @@ def _label(claim: ClaimRow, assertion: AssertionRow | ClaimRow) -> str:
     return " ".join(filter(None, (claim.id, part, f"({reference})" if reference else "")))
 
 
-def _assertions_by_id(result: Audit) -> dict[str, list[AssertionRow]]:
-    by_id = defaultdict[str, list[AssertionRow]](list)
-    for assertion in result.assertions.records():
-        by_id[assertion.id].append(assertion)
-    return by_id
-
-
 def _assertions(result: Audit, claims: Sequence[ClaimRow]) -> Iterator[tuple[ClaimRow, AssertionRow | ClaimRow]]:
     """Yield each statement in *claims* paired with each value that it asserts.
 
@@ -168,7 +162,7 @@ def _assertions(result: Audit, claims: Sequence[ClaimRow]) -> Iterator[tuple[Cla
     """
     if len(claims) > MAX_DETAILED:
         return ((claim, claim) for claim in claims)
-    by_id = _assertions_by_id(result)
+    by_id = group_by(result.assertions.records(), lambda assertion: assertion.id)
     return ((claim, assertion) for claim in claims for assertion in by_id[claim.id])
 
 

@@ -24,7 +24,6 @@ from gxsim.commands.studies.sweep.tables import (
     POINT_NOTES,
     POINTS,
     SENSITIVITY,
-    FailedRunRow,
     PointRow,
     SensitivityRow,
 )
@@ -38,6 +37,7 @@ from gxsim.report.common.document import tables_document
 from gxsim.report.text.formatting import listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, drop_constant_columns, heading, headings, row
 from gxsim.report.text.short_names import list_whole_names
+from gxsim.util.grouping import group_by
 from gxsim.util.sentences import Option, Sentence, parse_command
 from gxsim.util.units import counted
 
@@ -334,9 +334,7 @@ def _expectations_grid(result: Sweep) -> Grid:
 
 
 def _failed_runs_grid(result: Sweep) -> Grid:
-    groups = defaultdict[tuple[int, str], list[FailedRunRow]](list)
-    for run in result.failed_runs.records():
-        groups[run.point, run.error].append(run)
+    groups = group_by(result.failed_runs.records(), lambda run: (run.point, run.error))
     rows = [
         row(
             f"{point}: {result.plan.label(point)}",

@@ -8,6 +8,7 @@ from msgspec import Meta, Struct, inspect
 
 from gxsim.kube.apiserver.decoding import find_decoding_errors
 from gxsim.kube.apiserver.defaulting import without_nulls
+from gxsim.kube.apiserver.kinds import lookup_kind
 from gxsim.loader.files.typed_values import convert_typed
 from gxsim.loader.objects.objects import READ_ERRORS, assemble_cluster
 from gxsim.util.nested_fields import field_at
@@ -24,6 +25,10 @@ class ConformanceCheck(Struct, frozen=True):
     name: str
     agreed: bool
     detail: str
+
+
+def check_equal(name: str, actual: object, recorded: object) -> ConformanceCheck:
+    return ConformanceCheck(name, actual == recorded, f"got {actual}, recorded {recorded}")
 
 
 Replay = Callable[[Any], Iterable[ConformanceCheck]]
@@ -157,6 +162,14 @@ def _has_null_item(value: Any) -> bool:
     if isinstance(value, list):
         return None in value or any(map(_has_null_item, value))
     return isinstance(value, dict) and any(map(_has_null_item, value.values()))
+
+
+def with_default_namespace(obj: dict[str, Any], namespace: str) -> dict[str, Any]:
+    """Give *obj* the *namespace* of the recording, if its kind is namespaced and it names none."""
+    kind, metadata = lookup_kind(obj), obj.get("metadata") or {}
+    if kind is None or not kind.namespaced or metadata.get("namespace"):
+        return obj
+    return obj | {"metadata": metadata | {"namespace": namespace}}
 
 
 def has_keys(document: Any, *names: str) -> bool:

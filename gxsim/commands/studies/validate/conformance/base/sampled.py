@@ -16,6 +16,7 @@ from gxsim.commands.studies.validate.conformance.base.record import (
     Replay,
     Share,
 )
+from gxsim.util.grouping import group_by
 
 MAX_STANDARD_ERRORS = 3.0  # tolerance in standard errors of the difference
 MEAN_TOLERANCE = 0.02  # means within this relative difference always agree
@@ -58,10 +59,7 @@ def for_each_config(check_trials: Callable[[str, list[Any]], Iterable[Conformanc
     """Build a replay that applies *check_trials* to the name and rows of each ``config``, in file order."""
 
     def replay(rows: Sequence[Any]) -> Iterator[ConformanceCheck]:
-        by_config: dict[str, list[Any]] = {}
-        for row in rows:
-            by_config.setdefault(row.config, []).append(row)
-        for name, trials in by_config.items():
+        for name, trials in group_by(rows, lambda row: row.config).items():
             yield from check_trials(name, trials)
 
     return replay

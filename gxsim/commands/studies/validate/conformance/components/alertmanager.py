@@ -6,7 +6,12 @@ from typing import Annotated, Literal, NamedTuple
 
 from msgspec import Meta, Struct
 
-from gxsim.commands.studies.validate.conformance.base.record import ConformanceCheck, RecordingFamily, RecordingFormat
+from gxsim.commands.studies.validate.conformance.base.record import (
+    ConformanceCheck,
+    RecordingFamily,
+    RecordingFormat,
+    check_equal,
+)
 from gxsim.model.prometheus.alertmanager import Routing
 from gxsim.model.prometheus.labels import to_labels
 from gxsim.monitoring.alertmanager.dispatch import AlertmanagerProcess, AlertPost, Notification, attempts_ms, dispatch
@@ -83,9 +88,7 @@ def replay(recording: AlertmanagerRecording) -> Iterator[ConformanceCheck]:
             agreed = bool(call and arrival and _is_same_call(call, arrival))
             detail = f"{call or 'none'}, recorded {arrival or 'none'}"
             yield ConformanceCheck(f"{name} notification {number}", agreed, detail)
-        agreed = len(calls) == len(scenario.notifications)
-        detail = f"{len(calls)}, recorded {len(scenario.notifications)}"
-        yield ConformanceCheck(f"{name} number of notifications", agreed, detail)
+        yield check_equal(f"{name} number of notifications", len(calls), len(scenario.notifications))
 
 
 def _is_same_call(call: _SimulatedCall, arrival: RecordedCall) -> bool:

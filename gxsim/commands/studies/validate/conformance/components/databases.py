@@ -14,6 +14,7 @@ from gxsim.commands.studies.validate.conformance.base.record import (
     Positive,
     RecordingFamily,
     RecordingFormat,
+    check_equal,
 )
 from gxsim.simulation.storage import databases
 from gxsim.simulation.storage.rpo_rto import age_of_last_copy
@@ -80,7 +81,7 @@ def _check_commit_losses(recording: CommitLosses) -> Iterator[ConformanceCheck]:
         limit = databases.asynchronous_loss_s(delay_s) if run.synchronous_commit == "off" else 0.0
         name = f"run {number}, synchronous_commit {run.synchronous_commit}, {run.wal_writer_delay}"
         yield _check_at_most(f"{name}: loss", run.loss_window_s, limit)
-        yield _check_equal(f"{name}: what was lost was acknowledged", run.lost, max(0, run.acked - run.recovered))
+        yield check_equal(f"{name}: what was lost was acknowledged", run.lost, max(0, run.acked - run.recovered))
 
 
 def _check_recoveries(recording: CrashRecoveries) -> Iterator[ConformanceCheck]:
@@ -149,7 +150,7 @@ def _check_redis_kill(number: int, run: RedisKill) -> ConformanceCheck:
     lost_s, mode = run.loss_window_s, run.mode
     name = f"run {number}, {mode}"
     if mode.startswith("aof"):
-        return _check_equal(f"{name}: writes lost", run.lost, 0)
+        return check_equal(f"{name}: writes lost", run.lost, 0)
     if every_s := run.bgsave_every_s:
         ages = age_of_last_copy(np.array([run.ran_s] * 2), every_s, np.array([0.0, LONGEST_SNAPSHOT_S]))
         near = bool((np.abs(ages - lost_s) <= SCHEDULE_S).any())
@@ -166,10 +167,6 @@ def _check_at_most(name: str, value: float, limit: float) -> ConformanceCheck:
 
 def _check_within(name: str, value: float, ends: tuple[float, float]) -> ConformanceCheck:
     return ConformanceCheck(name, ends[0] <= value <= ends[1], f"{value:.4g} against {ends[0]:.4g}–{ends[1]:.4g}")
-
-
-def _check_equal(name: str, value: float, expected: float) -> ConformanceCheck:
-    return ConformanceCheck(name, value == expected, f"{value:g} instead of {expected:g}")
 
 
 _FORMS = (

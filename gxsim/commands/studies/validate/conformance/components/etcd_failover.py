@@ -24,7 +24,10 @@ from gxsim.commands.studies.validate.conformance.base.sampled import (
     numeric_column,
     summarize_sample,
 )
-from gxsim.commands.studies.validate.conformance.components.etcd_settings import Members, RecordedEtcdConfig
+from gxsim.commands.studies.validate.conformance.components.etcd_settings import (
+    EtcdSettings,
+    RecordedEtcdConfig,
+)
 from gxsim.simulation.raft.profiles import RaftProfile
 from gxsim.util.kernels.commit import commit_latency
 from gxsim.util.kernels.election import ElectionConfig, draw_last_heard, simulate_elections
@@ -51,14 +54,14 @@ class SimulatedKills(Struct, frozen=True, kw_only=True):
     request_timeout_ms: float
 
 
-def simulate_leader_kills(config: RecordedEtcdConfig) -> SimulatedKills:
-    """Simulate ``TRIALS`` leader kills under the recordings' write load. The label selects the random stream.
+def simulate_leader_kills(name: str, config: EtcdSettings, one_way_ms: float) -> SimulatedKills:
+    """Simulate ``TRIALS`` leader kills under the recordings' write load. *name* selects the random stream.
 
     Clients whose write went to the dead leader time out and retry. The first one to do so makes the first write.
     """
     voters, tick_us = config.members, config.heartbeat_ms * 1000
-    delay_us = LOOPBACK_US + round(config.oneway_ms * 1000)
-    rng = Streams(0).take(f"validate/{config.label}")
+    delay_us = LOOPBACK_US + round(one_way_ms * 1000)
+    rng = Streams(0).take(f"validate/{name}")
     profile = RaftProfile(tick_s=tick_us / 1e6, election_ticks=config.election_ticks)
     contest = ElectionConfig(
         voters=voters,
@@ -74,7 +77,7 @@ def simulate_leader_kills(config: RecordedEtcdConfig) -> SimulatedKills:
     between_s = delay_us / 1e6 * (1 - np.eye(voters))
     survivors = np.arange(voters) > 0
     commit_s = commit_latency(between_s, survivors, persist_s=PERSIST_US / 1e6, leader_writes_first=False)[1]
-    attempt_ms = FAR_ATTEMPT_MS if config.oneway_ms else ATTEMPT_MS
+    attempt_ms = FAR_ATTEMPT_MS if one_way_ms else ATTEMPT_MS
     abandoned_ms = rng.uniform(0, attempt_ms, (TRIALS, voters - 1)).min(axis=1)
     return SimulatedKills(
         first_campaign_ms=results.first_campaign_us / 1000,
@@ -102,14 +105,10 @@ class FailoverSummary(Struct, kw_only=True):
     single_put_issued_20ms_after_kill: tuple[SinglePut, ...] = ()
 
 
-class FailoverTrial(Struct, kw_only=True):
+class FailoverTrial(EtcdSettings, kw_only=True):
     """One recorded leader kill. Times are counted from the kill."""
 
     config: str
-    members: Members
-    heartbeat_ms: Count
-    election_ms: Count
-    prevote: bool
     one_way_delay_ms: NotNegative
     t_first_campaign_ms: float | None = None
     t_new_leader_ms: float | None = None
@@ -125,7 +124,8 @@ def _check_summary(recorded: FailoverSummary) -> Iterator[ConformanceCheck]:
     Check the times to the first campaign and the new leader, each write without retry, and how often the election takes
     more than one term.
     """
-    name, simulated = recorded.config.label, simulate_leader_kills(recorded.config)
+    name = recorded.config.label
+    simulated = simulate_leader_kills(name, recorded.config, recorded.config.oneway_ms)
     for milestone in ("first_campaign", "new_leader"):
         times_ms = getattr(simulated, f"{milestone}_ms")
         recorded_times: SampleSummary = getattr(recorded, f"kill_to_{milestone}_ms")
@@ -148,16 +148,7 @@ def _check_trials(name: str, rows: Sequence[FailoverTrial]) -> Iterator[Conforma
     Check the times to the first campaign, the new leader and the first write, each write without retry, and how often
     the election takes more than one term.
     """
-    first_row = rows[0]
-    config = RecordedEtcdConfig(
-        label=name,
-        members=first_row.members,
-        heartbeat_ms=first_row.heartbeat_ms,
-        election_ms=first_row.election_ms,
-        prevote=first_row.prevote,
-        oneway_ms=first_row.one_way_delay_ms,
-    )
-    simulated = simulate_leader_kills(config)
+    simulated = simulate_leader_kills(name, rows[0], rows[0].one_way_delay_ms)
     for milestone in ("first_campaign_ms", "new_leader_ms", "first_write_ms"):
         recorded_ms = numeric_column(rows, f"t_{milestone}")
         yield check_mean(

@@ -10,7 +10,6 @@ from numpy.typing import NDArray
 
 from gxsim.commands.studies.validate.conformance.base.record import (
     ConformanceCheck,
-    Positive,
     RecordingFamily,
     RecordingFormat,
     Share,
@@ -24,6 +23,7 @@ from gxsim.commands.studies.validate.conformance.base.sampled import (
     numeric_column,
 )
 from gxsim.commands.studies.validate.conformance.components.etcd_settings import (
+    EtcdSettings,
     Members,
     RecordedEtcdConfig,
     settings_from_name,
@@ -85,12 +85,8 @@ class QuorumLossSummary(Struct):
     leader_survived_kill: QuorumLossTimes
 
 
-class QuorumLossTrial(Struct, kw_only=True):
+class QuorumLossTrial(EtcdSettings, kw_only=True):
     config: str
-    members: Members
-    heartbeat_ms: Positive
-    election_ms: Positive
-    prevote: bool
     leader_among_killed: bool
     writes_started_after_kill_that_succeeded: int
     surviving_leader_stepdown_ms: float | None = None
@@ -157,48 +153,44 @@ def _check_deaf_trials(name: str, rows: Sequence[DeafTrial]) -> Iterator[Conform
     yield check_distribution(f"{name} terms gained", gained, grown, slack=NOISE_SHARE)
 
 
-def _check_quorum_loss_summary(recorded: QuorumLossSummary) -> Iterator[ConformanceCheck]:
-    """Check a summary: when a leader without quorum steps down, and the time from a restart to the first write."""
-    config = recorded.config
+def _simulate_restarts_ms(name: str, settings: EtcdSettings, *, leader_too: bool) -> tuple[NDArray, NDArray]:
+    """Simulate quorum losses, and return the times to the leader's step-down and from the restart to the first write.
+
+    *name* selects the random stream. Leaders that have not stepped down by the restart are left out.
+    """
     profile = RaftProfile(
-        tick_s=config.heartbeat_ms / 1000,
-        election_ticks=config.election_ticks,
-        pre_vote=config.prevote,
+        tick_s=settings.heartbeat_ms / 1000,
+        election_ticks=settings.election_ticks,
+        pre_vote=settings.prevote,
         persist_s=PERSIST_MS / 1000,
     )
-    for case in ("leader_killed", "leader_survived_kill"):
-        recorded_times: QuorumLossTimes = getattr(recorded, case)
-        name = f"{config.label} {case}"
-        rng = Streams(0).take(f"validate/{name}")
-        simulated_ms = simulate_quorum_loss(profile, config.members, leader_too=case == "leader_killed", rng=rng) * 1000
-        if recorded_times.surviving_leader_stepdown_ms.count:
-            stepdown_ms = simulated_ms[~np.isnan(simulated_ms[:, 0]), 0]  # some have not stepped down by the restart
-            yield check_mean(
-                f"{name} stepdown", stepdown_ms, recorded_times.surviving_leader_stepdown_ms, slack=NOISE_MS
-            )
-        write_ms = simulated_ms[:, 1] + START_MS
-        yield check_mean(f"{name} first write", write_ms, recorded_times.restart_to_first_write_ms, slack=NOISE_MS)
+    rng = Streams(0).take(f"validate/{name}")
+    stepdown_ms, writable_ms = simulate_quorum_loss(profile, settings.members, leader_too=leader_too, rng=rng).T * 1000
+    return stepdown_ms[~np.isnan(stepdown_ms)], writable_ms + START_MS
+
+
+def _check_quorum_loss_summary(recorded: QuorumLossSummary) -> Iterator[ConformanceCheck]:
+    """Check a summary: when a leader without quorum steps down, and the time from a restart to the first write."""
+    cases = {"leader_killed": recorded.leader_killed, "leader_survived_kill": recorded.leader_survived_kill}
+    for case, times in cases.items():
+        name = f"{recorded.config.label} {case}"
+        stepdown_ms, write_ms = _simulate_restarts_ms(name, recorded.config, leader_too=case == "leader_killed")
+        if times.surviving_leader_stepdown_ms.count:
+            yield check_mean(f"{name} stepdown", stepdown_ms, times.surviving_leader_stepdown_ms, slack=NOISE_MS)
+        yield check_mean(f"{name} first write", write_ms, times.restart_to_first_write_ms, slack=NOISE_MS)
 
 
 def _check_quorum_loss_trials(name: str, rows: Sequence[QuorumLossTrial]) -> Iterator[ConformanceCheck]:
     """Check single trials: the step-down and first-write times, and that only local reads work without quorum."""
-    profile = RaftProfile(
-        tick_s=rows[0].heartbeat_ms / 1000,
-        election_ticks=round(rows[0].election_ms / rows[0].heartbeat_ms),
-        pre_vote=rows[0].prevote,
-        persist_s=PERSIST_MS / 1000,
-    )
     for case, is_leader_killed in (("leader killed", True), ("leader survived", False)):
         runs = [row for row in rows if row.leader_among_killed == is_leader_killed]
         if not runs:
             continue
-        rng = Streams(0).take(f"validate/{name} trials {case}")
-        simulated_ms = simulate_quorum_loss(profile, rows[0].members, leader_too=is_leader_killed, rng=rng) * 1000
-        stepdown_ms = simulated_ms[~np.isnan(simulated_ms[:, 0]), 0]
+        stepdown_ms, write_ms = _simulate_restarts_ms(f"{name} trials {case}", rows[0], leader_too=is_leader_killed)
         recorded_ms = numeric_column(runs, "surviving_leader_stepdown_ms")
         if len(recorded_ms):
             yield check_distribution(f"{name} {case} stepdown", stepdown_ms, recorded_ms, slack=NOISE_SHARE)
-        write_ms, wrote_ms = simulated_ms[:, 1] + START_MS, numeric_column(runs, "restart_to_first_write_ms")
+        wrote_ms = numeric_column(runs, "restart_to_first_write_ms")
         yield check_distribution(f"{name} {case} first write", write_ms, wrote_ms, slack=NOISE_SHARE)
     for row in rows:
         timed_out = all("deadline exceeded" in answer for answer in (row.linearizable_read, row.put))

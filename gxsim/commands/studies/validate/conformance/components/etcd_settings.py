@@ -13,20 +13,24 @@ ELECTION_MS = {50: 300, 100: 1000, 500: 5000}  # by heartbeat interval
 Members = Annotated[int, Meta(ge=1, le=99, description="a whole number from 1 to 99")]
 
 
-class RecordedEtcdConfig(Struct, kw_only=True):
-    """The settings that a summary lists. ``label`` is the name of the configuration."""
+class EtcdSettings(Struct, kw_only=True):
+    """The settings that summaries and rows of trials have in common."""
 
-    label: str
     members: Members
     heartbeat_ms: Count
     election_ms: Count
     prevote: bool
-    oneway_ms: NotNegative = 0.0
-    mode: str = ""
 
     @property
     def election_ticks(self) -> int:
         return self.election_ms // self.heartbeat_ms
+
+
+class RecordedEtcdConfig(EtcdSettings, kw_only=True):
+    """The settings that a summary lists. ``label`` is the name of the configuration."""
+
+    label: str
+    oneway_ms: NotNegative = 0.0
 
 
 def settings_from_name(name: str) -> RecordedEtcdConfig:

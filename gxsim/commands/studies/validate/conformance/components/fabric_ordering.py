@@ -10,7 +10,6 @@ not affected.
 
 import math
 from collections.abc import Callable, Iterator, Sequence
-from itertools import groupby
 from typing import Annotated
 
 import numpy as np
@@ -23,6 +22,7 @@ from gxsim.commands.studies.validate.conformance.base.record import (
     Positive,
     RecordingFamily,
     RecordingFormat,
+    Replay,
     first_value,
     has_keys,
 )
@@ -39,6 +39,7 @@ from gxsim.model.spec.ledger import LedgerPatience
 from gxsim.simulation.raft.group import RaftCluster, uniform_delays
 from gxsim.simulation.raft.profiles import PROFILES
 from gxsim.simulation.raft.voter import NO_MEMBER, VoterRole
+from gxsim.util.grouping import group_by
 from gxsim.util.kernels.batching import BlockCutterRules, Blocks, cut_blocks
 from gxsim.util.rng import Streams
 
@@ -366,16 +367,13 @@ def _check_loads(recording: Sequence[LoadSummary]) -> Iterator[ConformanceCheck]
 
 def _for_each_load[AnyRow: ChannelRow](
     check_rows: Callable[[str, float, list[AnyRow]], Iterator[ConformanceCheck]],
-) -> Callable[[Sequence[AnyRow]], Iterator[ConformanceCheck]]:
+) -> Replay:
     """Build a replay function that applies *check_rows* per channel and rate. Unknown channels are skipped."""
 
-    def key(row: AnyRow) -> tuple[str, float]:
-        return row.channel, row.rate_tx_s
-
     def checks(rows: Sequence[AnyRow]) -> Iterator[ConformanceCheck]:
-        for (channel, rate), group in groupby(sorted(rows, key=key), key):
+        for (channel, rate), group in sorted(group_by(rows, lambda row: (row.channel, row.rate_tx_s)).items()):
             if channel in CHANNELS:
-                yield from check_rows(channel, rate, list(group))
+                yield from check_rows(channel, rate, group)
 
     return checks
 

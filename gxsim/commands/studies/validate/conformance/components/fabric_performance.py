@@ -71,11 +71,8 @@ LAPTOP = PublishedMeasurement(
 
 def parse_measurement(cells: Mapping[str, Any]) -> PublishedMeasurement:
     """Decode the *cells* of a table row as a measurement. Raises ScenarioError."""
-    return convert_typed(
-        PublishedMeasurement,
-        {name: cells[name] for name in PublishedMeasurement.__struct_fields__ if cells.get(name, "") != ""},
-        strict=False,
-    )
+    filled = {name: cell for name, cell in cells.items() if cell != ""}
+    return convert_typed(PublishedMeasurement, filled, strict=False)
 
 
 def check_row(name: str, row: PublishedMeasurement) -> ConformanceCheck:

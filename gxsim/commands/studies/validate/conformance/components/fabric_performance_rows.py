@@ -30,17 +30,15 @@ DEFAULT_BATCH = 50, 0.25  # count and timeout of the network in hyperledger/cali
 DEFAULT_TIMEOUT_S = 2.0  # if only the count is given; BatchTimeout in sampleconfig/configtx.yaml
 PREFERRED_BYTES = 2 * 1024**2  # PreferredMaxBytes in the same file
 OVERLOAD_THRESHOLD = 0.95  # a network that achieves less of the submitted rate is overloaded; chosen
-MAX_ORGANISATIONS = MAX_PEERS_PER_ORGANISATION = (
-    16  # simulated at most; further ones commit the same blocks at the same pace
-)
+# Simulated at most; further ones commit the same blocks at the same pace.
+MAX_ORGANISATIONS = MAX_PEERS_PER_ORGANISATION = 16
 FREE_CLIENTS = LedgerCosts(submitters=100, submit_s=0.0, outbox_batch=100_000, project_s=0.0)
 
 RATE_FACTOR, LATENCY_FACTOR = 1.5, 2.0  # allowed factors between gxsim and a measurement
 # A trial runs for BLOCKS blocks and LATENCIES times its latency, within the three limits.
 BLOCKS, LATENCIES, MAX_BLOCKS, MAX_COMMANDS, MAX_DURATION_S = 40, 10, 3000, 200_000, 3600.0
-CLOSED_LOOP_FACTOR = (
-    2.0  # offered rate, as a multiple of capacity, for a generator with a fixed number of open requests
-)
+# The offered rate, as a multiple of capacity, for a generator with a fixed number of open requests.
+CLOSED_LOOP_FACTOR = 2.0
 
 
 class PublishedMeasurement(Struct, frozen=True, kw_only=True):

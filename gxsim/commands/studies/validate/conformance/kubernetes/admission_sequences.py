@@ -13,6 +13,7 @@ from gxsim.commands.studies.validate.conformance.base.record import (
     RecordingFamily,
     RecordingFormat,
     has_keys,
+    with_default_namespace,
 )
 from gxsim.kube.apiserver.admission import AdmissionResult, admit
 from gxsim.kube.apiserver.admission_context import build_admission_context, object_name
@@ -87,14 +88,14 @@ class AdmissionSequence(Struct):
 def _replay(sequence: AdmissionSequence) -> Iterator[ConformanceCheck]:
     """Yield one check per step: its verdict and message, the admitted object, and the quota usage afterwards."""
     namespace = sequence.namespace
-    setup = [_in_namespace(obj, namespace) for obj in (*_CLUSTER_OBJECTS, *sequence.setup)]
+    setup = [with_default_namespace(obj, namespace) for obj in (*_CLUSTER_OBJECTS, *sequence.setup)]
     quotas = [parse_quota(obj) for obj in setup if obj["kind"] == "ResourceQuota"]
     context = build_admission_context(setup)
     used: dict[str, Quantities] = {**(sequence.initialUsed or {})}
     stored: dict[tuple[str, str], Object] = {}
     for position, step in enumerate(sequence.steps):
         if step.object is not None:
-            admission = admit(_in_namespace(step.object, namespace), context, quotas=quotas, used=used)
+            admission = admit(with_default_namespace(step.object, namespace), context, quotas=quotas, used=used)
             actual, expected = _outcome(admission, step)
             if admission.refusal is None:
                 obj = admission.stored
@@ -119,10 +120,6 @@ def _outcome(admission: AdmissionResult, step: AdmissionStep) -> tuple[Object, O
     if rejection is None and step.admitted is not None:
         actual["admitted"], expected["admitted"] = _recorded_fields(admission.stored), step.admitted
     return actual, expected
-
-
-def _in_namespace(obj: Object, namespace: str) -> Object:
-    return obj | {"metadata": obj["metadata"] | {"namespace": namespace}}
 
 
 def _split_message(message: str) -> tuple[str, frozenset[str]]:

@@ -12,12 +12,14 @@ from gxsim.commands.studies.validate.conformance.base.record import (
     RawObject,
     RecordingFamily,
     RecordingFormat,
+    check_equal,
+    with_default_namespace,
 )
 from gxsim.kube.apiserver.admission import StatusError, admit, invalid_error
 from gxsim.kube.apiserver.admission_context import AdmissionContext, object_name
 from gxsim.kube.apiserver.decoding import find_decoding_errors, read_json
 from gxsim.kube.apiserver.defaulting import default_and_mutate, default_fields
-from gxsim.kube.apiserver.kinds import KINDS, lookup_kind
+from gxsim.kube.apiserver.kinds import KINDS
 from gxsim.kube.apiserver.merge import apply_merge_patch
 from gxsim.kube.apiserver.validate import validate_object
 from gxsim.kube.apiserver.validation.updates import update_violations
@@ -65,11 +67,9 @@ def _replay(recording: ValidationRecording) -> Iterator[ConformanceCheck]:
     """Yield two checks per case: the verdict with its fields and reasons, and the text of the message."""
     for case in recording.cases:
         rejection = _simulate_create(case) if case.base is None else _simulate_patch(case.base, case.patch)
-        actual, expected = _verdict(rejection), _recorded_verdict(case)
-        yield ConformanceCheck(case.id, actual == expected, f"got {actual}, recorded {expected}")
-        words, recorded_words = _message_errors(rejection.message if rejection else ""), _message_errors(case.message)
-        detail = f"got {sorted(words)}, recorded {sorted(recorded_words)}"
-        yield ConformanceCheck(f"{case.id}: message", words == recorded_words, detail)
+        yield check_equal(case.id, _verdict(rejection), _recorded_verdict(case))
+        errors = _message_errors(rejection.message if rejection else "")
+        yield check_equal(f"{case.id}: message", sorted(errors), sorted(_message_errors(case.message)))
 
 
 def _simulate_create(case: ValidationCase) -> StatusError | None:
@@ -87,12 +87,12 @@ def _simulate_create(case: ValidationCase) -> StatusError | None:
     problem = _request_problem(sent)
     if problem:
         return StatusError(status=400, message=problem)
-    return admit(_in_namespace(sent), _CONTEXT).refusal
+    return admit(with_default_namespace(sent, _NAMESPACE), _CONTEXT).refusal
 
 
 def _simulate_patch(base: Object, patch: Object) -> StatusError | None:
     """Simulate a merge *patch* of *base*. Return its rejection, or None if it is accepted."""
-    old = default_and_mutate(_in_namespace(base), _CONTEXT)
+    old = default_and_mutate(with_default_namespace(base, _NAMESPACE), _CONTEXT)
     merged = apply_merge_patch(old, patch)
     if object_name(merged) != object_name(old):
         message = (
@@ -117,14 +117,6 @@ def _request_problem(sent: Object) -> str | None:
     if kind and kind.namespaced and namespace not in (None, "", _NAMESPACE):
         return "the namespace of the provided object does not match the namespace sent on the request"
     return None
-
-
-def _in_namespace(sent: Object) -> Object:
-    """Put a namespaced object into the recording's namespace."""
-    kind = lookup_kind(sent)
-    if kind is None or not kind.namespaced:
-        return sent
-    return sent | {"metadata": (sent.get("metadata") or {}) | {"namespace": _NAMESPACE}}
 
 
 def _verdict(rejection: StatusError | None) -> Any:

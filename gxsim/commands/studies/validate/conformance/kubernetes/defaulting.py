@@ -12,11 +12,12 @@ from gxsim.commands.studies.validate.conformance.base.record import (
     RawObject,
     RecordingFamily,
     RecordingFormat,
+    check_equal,
+    with_default_namespace,
 )
 from gxsim.kube.apiserver.admission import admit
 from gxsim.kube.apiserver.admission_context import AdmissionContext, build_admission_context
 from gxsim.kube.apiserver.defaulting import default_and_mutate
-from gxsim.kube.apiserver.kinds import lookup_kind
 from gxsim.kube.apiserver.pod_requests import qos_class
 from gxsim.util.nested_fields import field_at
 
@@ -78,18 +79,17 @@ def _replay(recording: DefaultingRecording) -> Iterator[ConformanceCheck]:
     """Yield one check per object, and one more per pod for its QoS class."""
     for case in (*recording.cases, *recording.extras):
         context = _context(recording.clusterObjects, case.condition)
-        sent = _with_default_namespace(case.sent)
+        sent = with_default_namespace(case.sent, _NAMESPACE)
         if case.returned is None:
             rejection = admit(sent, context).refusal
-            message = rejection.message if rejection else "accepted"
-            yield ConformanceCheck(case.id, message == case.message, message)
+            yield check_equal(case.id, rejection.message if rejection else "accepted", case.message)
             continue
         defaulted = default_and_mutate(sent, context)
         differences = list(_differences(defaulted, _without_token(case.returned), sent, ""))
         yield ConformanceCheck(case.id, not differences, "; ".join(differences))
         if case.returned["kind"] == "Pod":
             actual, expected = qos_class(defaulted["spec"]), field_at(case.returned, "status", "qosClass")
-            yield ConformanceCheck(f"{case.id}: qosClass", actual == expected, f"{actual} for {expected}")
+            yield check_equal(f"{case.id}: qosClass", actual, expected)
 
 
 def _context(objects: Sequence[Object], condition: str) -> AdmissionContext:
@@ -101,14 +101,6 @@ def _context(objects: Sequence[Object], condition: str) -> AdmissionContext:
     if condition == "no default StorageClass":
         objects = [obj for obj in objects if obj["kind"] != "StorageClass"]
     return build_admission_context(objects)
-
-
-def _with_default_namespace(sent: Object) -> Object:
-    """Give a namespaced object the recording's namespace, unless it has one."""
-    kind = lookup_kind(sent)
-    if kind is None or not kind.namespaced:
-        return sent
-    return sent | {"metadata": {"namespace": _NAMESPACE} | (sent.get("metadata") or {})}
 
 
 def _without_token(value: Any) -> Any:

@@ -53,15 +53,13 @@ from gxsim.kube.state import (
 )
 from gxsim.model.k8s.job import COMPLETE, FAILED, FAILURE_TARGET, SUCCESS_CRITERIA_MET
 from gxsim.model.k8s.names import name_in
+from gxsim.util.grouping import group_by
 
 TAINTED = "taintAdded unreachable:NoExecute"
 READY_UNKNOWN = "Ready=Unknown"
 MAX_PASS_S = 2.0  # no recorded pass of the node monitor took longer
-MONITOR_MILESTONES = (
-    READY_UNKNOWN,
-    "taintRemoved unreachable:NoExecute",
-)  # milestones that only a pass of the node monitor causes
-
+# The milestones that only a pass of the node monitor causes.
+MONITOR_MILESTONES = (READY_UNKNOWN, "taintRemoved unreachable:NoExecute")
 TOLERANCE_S, TOLERANCE_SHARE = 0.5, 0.01
 BURST_S = 0.5  # pods created within this time may come in any order
 ORDERING_MILESTONES = ("deletion", "bound")  # milestones that order the pods of one burst
@@ -331,9 +329,7 @@ def match_pods(
     StatefulSet pods match by name. Others match in order within their workload: first by ReplicaSet and node, then by
     ReplicaSet, then freely.
     """
-    candidates: dict[str, list[PodMilestones]] = defaultdict(list)
-    for run in _sort_pods(simulated):
-        candidates[run.group].append(run)
+    candidates = group_by(_sort_pods(simulated), lambda run: run.group)
     unmatched = _sort_pods(recorded)
     for key in MATCH_KEYS:
         waiting, unmatched = unmatched, []

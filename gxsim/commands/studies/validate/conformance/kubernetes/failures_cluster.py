@@ -9,7 +9,13 @@ from typing import Annotated, Any
 from msgspec import Meta, Struct, field
 from msgspec.structs import asdict
 
-from gxsim.commands.studies.validate.conformance.base.record import NotNegative, Positive, Share, StoredObject
+from gxsim.commands.studies.validate.conformance.base.record import (
+    NotNegative,
+    Positive,
+    Share,
+    StoredObject,
+    with_default_namespace,
+)
 from gxsim.errors import ScenarioError
 from gxsim.kube.apiserver.admission_context import AdmissionContext
 from gxsim.kube.apiserver.defaulting import default_and_mutate
@@ -23,6 +29,7 @@ from gxsim.model.k8s.cluster import Cluster, Workload
 from gxsim.model.k8s.control_plane import ControlPlane, Kubelet, PodTiming
 from gxsim.model.k8s.volume_drivers import UNZONED_DRIVER
 from gxsim.model.spec.placement import PlacedPods, Placement
+from gxsim.util.grouping import group_by
 from gxsim.util.units import duration_s
 
 Text = Annotated[str, Meta(min_length=1, description="a text")]
@@ -35,7 +42,6 @@ Seconds = Annotated[str, Meta(pattern=r"^[0-9]+( |$)", description="whole second
 Object = dict[str, Any]
 
 START_S = 10.0  # simulation time of the recording's time 0; some actions precede it
-CLUSTER_WIDE = ("Node", "StorageClass", "PriorityClass")
 STORAGE_CLASSES: list[Object] = [  # those of the recordings
     {
         "kind": "StorageClass",
@@ -131,7 +137,6 @@ class RecordedPod(Struct):
     created_ms: float | None = None
     bound_ms: float | None = None
     running_ms: float | None = None
-    unschedulable_ms: float | None = None
     disruptionTarget_ms: float | None = None
     deletionTimestamp_ms: float | None = None
     gone_ms: float | None = None
@@ -263,7 +268,7 @@ class FailureRecording:
 
     def _as_stored(self, obj: Object) -> Object:
         """Apply defaulting, and for a workload also pod admission, to *obj*."""
-        stored = default_and_mutate(_with_namespace(obj, self.namespace), self.context)
+        stored = default_and_mutate(with_default_namespace(obj, self.namespace), self.context)
         return with_admitted_template(stored, self.context) if stored["kind"] in load.WORKLOADS else stored
 
     def placement(self) -> Placement:
@@ -278,12 +283,8 @@ class FailureRecording:
 
     def initial_pods(self, kind: str) -> dict[str, list[InitialPod]]:
         """Return the initial pods whose owner has *kind*, by workload. An empty *kind* selects bare pods."""
-        by_workload: dict[str, list[InitialPod]] = {}
-        for pod in self.run.initialState.pods:
-            owner_kind = (pod.owner or "").partition("/")[0]
-            if owner_kind == kind:
-                by_workload.setdefault(workload_name(pod.owner) or pod.name, []).append(pod)
-        return by_workload
+        pods = (pod for pod in self.run.initialState.pods if (pod.owner or "").partition("/")[0] == kind)
+        return group_by(pods, lambda pod: workload_name(pod.owner) or pod.name)
 
     def last_renewal_s(self, node: str) -> float:
         """Return when *node* last renewed its Lease before the fault, at most one renewal period before it."""
@@ -350,13 +351,6 @@ def timing_from_annotations(annotations: Mapping[str, str]) -> PodTiming | None:
         exit_indexes=indexes,
         stop_exit_code=next(iter(stop_codes), None),
     )
-
-
-def _with_namespace(obj: Object, namespace: str) -> Object:
-    metadata = dict(obj["metadata"])
-    if obj["kind"] not in CLUSTER_WIDE:
-        metadata.setdefault("namespace", namespace)
-    return {**obj, "metadata": metadata}
 
 
 def _apiserver_start_s(events: Sequence[RecordedEvent]) -> float:

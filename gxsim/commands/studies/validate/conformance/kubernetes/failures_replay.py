@@ -40,6 +40,7 @@ from gxsim.simulation.bootstrap.initial_state import initialize_state
 from gxsim.simulation.engine.setup import Setup
 from gxsim.simulation.faults.operations import apply_policies, roll_back, update_workload
 from gxsim.simulation.simulator import Simulation
+from gxsim.util.grouping import group_by
 from gxsim.util.nested_fields import field_at
 from gxsim.util.rng import Streams
 
@@ -270,10 +271,9 @@ def revision_number(state: ClusterState, pod: int) -> int:
 
 def _initial_rows(state: ClusterState, recording: FailureRecording) -> dict[str, int]:
     """Map the recorded name of each initial pod to its row, matching by workload and node."""
-    rows_by_workload_and_node: dict[tuple[str, str], list[int]] = defaultdict(list)
-    for row in range(len(state.pod_names)):
-        node = state.node_name(int(state.pod_node[row]))
-        rows_by_workload_and_node[owner_name(state, row), node].append(row)
+    rows_by_workload_and_node = group_by(
+        range(len(state.pod_names)), lambda row: (owner_name(state, row), state.node_name(int(state.pod_node[row])))
+    )
     rows: dict[str, int] = {}
     for kind in ("StatefulSet", "ReplicaSet", "DaemonSet", ""):
         for workload, recorded in recording.initial_pods(kind).items():

@@ -5,7 +5,7 @@ The recordings are of kube-network-policies, the EndpointSlice controller and ku
 
 from collections.abc import Iterator
 from dataclasses import replace
-from typing import Annotated, Any, Literal
+from typing import Annotated, Literal
 
 import numpy as np
 from msgspec import Meta, Struct
@@ -16,6 +16,7 @@ from gxsim.commands.studies.validate.conformance.base.record import (
     RecordingFamily,
     RecordingFormat,
     StoredObject,
+    check_equal,
 )
 from gxsim.errors import ScenarioError
 from gxsim.kube.controllers.workloads.endpoint_slice import EndpointSlice
@@ -102,9 +103,9 @@ def _check_endpoints(recording: _EndpointRecording) -> Iterator[ConformanceCheck
                 raise ScenarioError("services", f"{name} is not a port of any Service in objects")
             endpoints = sorted(_endpoints(state, *ports[key]))
             listed = sorted((row[0], *row[2:]) for row in port.endpoints if row[0] not in orphans)
-            yield _check_equal(f"endpoints of {name}", endpoints, listed)
+            yield check_equal(f"endpoints of {name}", endpoints, listed)
             if not ports[key][0].headless:
-                yield _check_equal(f"targets of {name}", _proxy_targets(endpoints), sorted(set(port.targets) - orphans))
+                yield check_equal(f"targets of {name}", _proxy_targets(endpoints), sorted(set(port.targets) - orphans))
 
 
 def _endpoints(state: ClusterState, service: Service, port: ServicePort) -> Iterator[tuple[str, int, bool, bool, bool]]:
@@ -124,10 +125,6 @@ def _proxy_targets(endpoints: list[tuple[str, int, bool, bool, bool]]) -> list[s
         EndpointSlices(ready=ready, terminating=serving & terminating & ~ready, node=np.zeros(ready.shape, int))
     )
     return [row[0] for row, is_used in zip(endpoints, used[0].tolist(), strict=True) if is_used]
-
-
-def _check_equal(name: str, actual: list[Any], recorded: list[Any]) -> ConformanceCheck:
-    return ConformanceCheck(name, actual == recorded, f"{actual}, recorded {recorded}")
 
 
 _FORMS = (

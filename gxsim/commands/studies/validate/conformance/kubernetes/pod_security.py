@@ -10,6 +10,7 @@ from gxsim.commands.studies.validate.conformance.base.record import (
     DecodableObject,
     RecordingFamily,
     RecordingFormat,
+    check_equal,
     has_keys,
 )
 from gxsim.kube.apiserver.admission import FORBIDDEN, admit
@@ -94,17 +95,13 @@ def _replay(recording: PodSecurityRecording) -> Iterator[ConformanceCheck]:
         yield from (_check_relabel(patch, relabel.pods, context) for patch in relabel.patches)
 
 
-def _check_equal(name: str, actual: object, recorded: object) -> ConformanceCheck:
-    return ConformanceCheck(name, actual == recorded, f"got {actual!r}, recorded {recorded!r}")
-
-
 def _check_create(case: PodSecurityCase, context: AdmissionContext) -> Iterator[ConformanceCheck]:
     """Check the admission of one pod in each namespace. Validation errors are skipped, as they are unrelated."""
     for namespace, result in case.results.items():
         if result.allowed or result.httpStatus == FORBIDDEN:
             name = f"{case.id} in {namespace}"
             admission = admit(case.pod | {"metadata": case.pod["metadata"] | {"namespace": namespace}}, context)
-            yield _check_equal(name, admission.refusal.message if admission.refusal else "", result.message)
+            yield check_equal(name, admission.refusal.message if admission.refusal else "", result.message)
             if result.allowed:
                 yield _check_warning(f"{name}: warning", admission.stored, namespace, result, context)
 
@@ -115,7 +112,7 @@ def _check_warning(
     """Check the warning that the ``warn`` label of *namespace* gives for *pod*."""
     standard = standard_from_labels(context.namespaces.get(namespace, {}), WARN)
     recorded = next((text.removeprefix(_WARNING) for text in result.warnings if text.startswith(_WARNING)), "")
-    return _check_equal(name, _violation_message(standard, pod, context), recorded)
+    return check_equal(name, _violation_message(standard, pod, context), recorded)
 
 
 def _violation_message(standard: PodSecurityStandard, pod: Object, context: AdmissionContext) -> str:
@@ -131,7 +128,7 @@ def _check_ephemeral(added: EphemeralCase, context: AdmissionContext) -> Iterato
     for namespace, result in added.results.items():
         if result.allowed or result.httpStatus == FORBIDDEN:
             words = _violation_message(standard_from_labels(context.namespaces.get(namespace, {})), pod, context)
-            yield _check_equal(f"{added.id} in {namespace}", words, result.message.partition("violates ")[2])
+            yield check_equal(f"{added.id} in {namespace}", words, result.message.partition("violates ")[2])
 
 
 def _check_relabel(patch: LabelPatch, pods: Iterable[Object], context: AdmissionContext) -> ConformanceCheck:
@@ -141,14 +138,14 @@ def _check_relabel(patch: LabelPatch, pods: Iterable[Object], context: Admission
     rejection = admit(namespace, context).refusal
     if rejection or not patch.result.allowed:
         messages = (rejection.message if rejection else "", patch.result.message)
-        return _check_equal(name, *(message.partition(" is invalid: ")[2] for message in messages))
+        return check_equal(name, *(message.partition(" is invalid: ")[2] for message in messages))
     standard, first_pods = standard_from_labels(patch.labels), dict[str, str]()
     for pod in sorted(pods, key=object_name):
         violations = standard.violations(default_and_mutate(pod, context), context.server_minor)
         first_pods.setdefault(", ".join(violation.reason for violation in violations), object_name(pod))
     lines = (text.partition(": ") for text in patch.result.warnings[1:])
     recorded = {reasons: subject.partition(" ")[0] for subject, _, reasons in lines}
-    return _check_equal(name, {reasons: pod for reasons, pod in first_pods.items() if reasons}, recorded)
+    return check_equal(name, {reasons: pod for reasons, pod in first_pods.items() if reasons}, recorded)
 
 
 _FORM = RecordingFormat(
