@@ -1,14 +1,12 @@
 """List the calls on request paths that NetworkPolicies deny or may deny, with the deciding policies."""
 
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, Annotated
+from typing import Annotated
 
 from gxsim.model.base.table import AnyTable, Joined, Row, TableSchema
 from gxsim.traffic.topology.denials import CallDenial, is_denial_certain
-
-if TYPE_CHECKING:
-    from gxsim.traffic.simulated import Traffic
-    from gxsim.traffic.topology.routes import RequestRoute, TrafficPlan
+lazy from gxsim.traffic.simulated import Traffic
+lazy from gxsim.traffic.topology.routes import RequestRoute, TrafficPlan
 
 
 class DeniedCallRow(Row, frozen=True):

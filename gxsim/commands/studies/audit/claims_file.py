@@ -67,9 +67,7 @@ class ClaimsFile:
 
 def read_claims(path: str | Path) -> ClaimsFile:
     """Read the Claims document at *path*, or a bare list of its entries. Raises ScenarioError."""
-    entries = [
-        ConfigNode.root(document) for document in read_documents([path])
-    ]  # the items of a bare list are documents
+    entries = [ConfigNode.root(document) for document in read_documents([path])]  # or the items of a bare list
     inputs, name = tuple[str, ...](), Path(path).stem
     record, record_note = tuple[str, ...](), ""
     if len(entries) == 1 and {"apiVersion", "kind", "spec"}.intersection(entries[0].names()):

@@ -25,11 +25,8 @@ from gxsim.util.units import cpu_milli, duration_s, exact_duration, format_quant
 DEFAULT_STEPS, MAX_INTEGER_STEPS = 5, 10  # for a grid range without ``steps``
 # fields at or below these keys are Kubernetes quantities
 QUANTITIES = {"resources", "allocatable", "capacity", "hard", "limits", "overhead", "sizeLimit"}
-INTEGER_PERCENT_FIELDS = {
-    "maxSurge",
-    "maxUnavailable",
-    "minAvailable",
-}  # IsValidPercent in apimachinery/pkg/util/validation
+# IsValidPercent in apimachinery/pkg/util/validation
+INTEGER_PERCENT_FIELDS = {"maxSurge", "maxUnavailable", "minAvailable"}
 
 _WITH_UNIT = re.compile(r"([+-]?[\d.]+) ?(%|[a-z]*(?:bit|bps))")
 

@@ -6,7 +6,6 @@ import logging
 import math
 import pickle
 import time
-from collections import defaultdict
 from collections.abc import Sequence
 from contextlib import closing, suppress
 from dataclasses import replace
@@ -35,6 +34,7 @@ from gxsim.loader.files.cache import shared_load_cache
 from gxsim.loader.reading import ParsedInput
 from gxsim.model.spec.study import MAX_RUNS
 from gxsim.monitoring.config.monitoring_setup import monitoring_setup
+from gxsim.util.grouping import group_by
 from gxsim.util.lost_result import Lost
 from gxsim.util.progress import SIMULATE, ProgressStep, step
 from gxsim.util.units import counted, human_duration
@@ -87,13 +87,8 @@ class TaskFactory:
             path.resolve() for path in (Path(plan.document.file), *([out / "result.json"] if out else ()))
         ]
         self._sources = dict[int, tuple[int, str]]()  # by point: index of its reading, digest of its files
-        readings, cases, points_by_files = list[ParsedInput](), list[Case | None](), defaultdict[str, list[int]](list)
-        for point in plan.points:
-            points_by_files[
-                _serialize_settings([setting for setting in plan.settings(point) if setting.selects_files])
-                if point
-                else ""
-            ].append(point)
+        readings, cases = list[ParsedInput](), list[Case | None]()
+        points_by_files = group_by(plan.points, self._serialize_file_settings)
         with use_bundle(baseline.loader.files, has_disk=True), shared_load_cache():
             for points in points_by_files.values():
                 readings.append(read_cluster_files(baseline.paths, plan.settings(points[0])))
@@ -130,6 +125,10 @@ class TaskFactory:
         case = self._plan.given.loader.case(reading, settings)
         reject_dropped_objects(case, self._plan.given.remarks)
         return case
+
+    def _serialize_file_settings(self, point: int) -> str:
+        settings = [setting for setting in self._plan.settings(point) if setting.selects_files]
+        return _serialize_settings(settings) if point else ""
 
     def _load_any_point(self, reading: ParsedInput, points: Sequence[int]) -> Case | None:
         """Load the Case of one of *points*, which share their files. Return None if none of those tried loads.

@@ -16,22 +16,11 @@ from gxsim.loader.reading import ParsedInput
 from gxsim.loader.scenario.field_paths import REMOVED, FieldPath, parse_field_path, with_field
 from gxsim.loader.scenario.kinds import API_VERSION
 
-CONFIG_TARGETS = SCENARIO, MODEL, PLACEMENT, SCHEDULER = (
-    "scenario",
-    "model",
-    "placement",
-    "scheduler",
-)  # fields of a Reading
+# fields of a ParsedInput
+CONFIG_TARGETS = SCENARIO, MODEL, PLACEMENT, SCHEDULER = "scenario", "model", "placement", "scheduler"
 NODE_SHAPE = "nodeShape"
-CLUSTER_FILE_FIELDS = {
-    "base",
-    "manifests",
-    "overlays",
-    "patches",
-    MODEL,
-    PLACEMENT,
-    SCHEDULER,
-}  # files that a Scenario names
+# files that a Scenario names
+CLUSTER_FILE_FIELDS = {"base", "manifests", "overlays", "patches", MODEL, PLACEMENT, SCHEDULER}
 RUN_FILE_FIELDS = {"file", "traceFile"}  # files that faults and populations name
 EXAMPLES = "deploy/web:spec.replicas, model:kubelet.start or scenario:horizon"
 FORBIDDEN_AXES = {

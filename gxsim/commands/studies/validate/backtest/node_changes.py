@@ -21,10 +21,7 @@ from gxsim.model.k8s.node import Node, Taint
 from gxsim.model.k8s.pod import Pod
 from gxsim.util.units import listed
 
-CONDITION_TAINTS = (
-    UNSCHEDULABLE_KEY,
-    *TAINT_KEYS.values(),
-)  # cordons and NotReady are reported as changes of their own
+CONDITION_TAINTS = (UNSCHEDULABLE_KEY, *TAINT_KEYS.values())  # cordons and NotReady are changes of their own
 LOST, STILL_LOST, BACK, AWAY = "lost", "still lost", "back", "away for a while"
 UNREADY, STILL_UNREADY = "not ready", "still not ready"  # reported by the kubelet, which a failed node cannot do
 DRAINED, CORDONED, DELETED, TAINTED = "drained", "cordoned", "deleted", "tainted"

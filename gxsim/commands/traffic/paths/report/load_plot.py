@@ -3,7 +3,9 @@
 import itertools
 import math
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
+
+lazy from matplotlib.axes import Axes
 
 from gxsim.analysis.base.assumed_load import Assumption
 from gxsim.analysis.questions.scenario.traffic_problems import format_rate
@@ -15,9 +17,6 @@ from gxsim.report.text.formatting import listed
 from gxsim.report.text.printable import printable_line
 from gxsim.traffic.results.saturation import SaturationRow
 from gxsim.traffic.results.tables import LoadLatencyRow
-
-if TYPE_CHECKING:
-    from matplotlib.axes import Axes
 
 PANEL_LINES = 14
 # Latency explodes near saturation. The axis ends at these multiples of the latency at the marked load, or an objective.

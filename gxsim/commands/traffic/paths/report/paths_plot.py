@@ -4,7 +4,9 @@ import math
 from collections import defaultdict
 from collections.abc import Callable, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
+
+lazy from matplotlib.axes import Axes
 
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.questions.scenario.traffic_problems import all_users, format_rate, step_name
@@ -19,9 +21,6 @@ from gxsim.report.text.printable import printable_line
 from gxsim.traffic.results.assumed_steps import find_untimed_paths
 from gxsim.traffic.results.tables import ALL, TrafficIntervalRow, WaterfallRow
 from gxsim.util.grouping import group_by
-
-if TYPE_CHECKING:
-    from matplotlib.axes import Axes
 
 PARTS = {
     "travel_s": Key("network", "arrived"),
