@@ -1,10 +1,10 @@
 """Build the ``callers`` table: failures from stale endpoints and traffic policies, and idle pods."""
 
+import copy
 from collections.abc import Iterator
 from typing import Annotated
 
 import numpy as np
-from msgspec import structs
 from numpy.typing import NDArray
 
 from gxsim.kube.state import ClusterState
@@ -170,7 +170,7 @@ def _idle_pod_rows(traffic: Traffic, state: ClusterState) -> Iterator[CallerRow]
         if idle:
             cause = AFFINITY if stop.service.session_affinity == "ClientIP" else KEPT
             new_pods = sum(np.count_nonzero(replicas.owner == owner) == 1 for owner in idle)
-            yield structs.replace(_row(traffic, state, (stop_index, cause), 0, idle), new_pods=int(new_pods))
+            yield copy.replace(_row(traffic, state, (stop_index, cause), 0, idle), new_pods=int(new_pods))
 
 
 def _row(traffic: Traffic, state: ClusterState, key: StopCause, requests: int, locations: list[int]) -> CallerRow:

@@ -3,12 +3,12 @@
 Percentiles of such a queue reflect the length of the run rather than the cluster, so reports do not show them.
 """
 
+import copy
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
-from typing import Annotated, Self
+from typing import Annotated
 
 import numpy as np
-from msgspec import structs
 from numpy.typing import NDArray
 
 from gxsim.model.base.table import Row, Table, TableSchema
@@ -43,8 +43,8 @@ class GrowingQueueRow(Row, frozen=True):
     growth_rate: Annotated[float | None, "Growth of the queue in requests per second"]
     endless: Annotated[bool, "Whether it grows at the end of the run, or from the start until the step fails"]
 
-    def without_capacity(self) -> Self:
-        return structs.replace(self, served_rate=None, growth_rate=None)
+    def without_capacity(self) -> GrowingQueueRow:
+        return copy.replace(self, served_rate=None, growth_rate=None)
 
 
 GROWING_QUEUES = TableSchema.of(GrowingQueueRow, "growing_queues", given_by=("gxsim run", "gxsim paths"))

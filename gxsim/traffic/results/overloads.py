@@ -1,11 +1,11 @@
 """Find when a step receives more than its busiest pod can serve, why, and until when its queue lasts."""
 
+import copy
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
-from typing import Annotated, Self
+from typing import Annotated
 
 import numpy as np
-from msgspec import structs
 from numpy.typing import NDArray
 
 from gxsim.model.base.table import Row, Table, TableSchema
@@ -145,8 +145,8 @@ class StepOverloadRow(Row, frozen=True):
     bounded: Annotated[bool, "Whether the pod rejects requests that exceed its queue length or timeout"]
     assumed: Annotated[bool, "Whether the limit is a placeholder; its capacity is then empty"]
 
-    def without_capacity(self) -> Self:
-        return structs.replace(self, saturation_rate=None, pod_servers=None, taken_s=None)
+    def without_capacity(self) -> StepOverloadRow:
+        return copy.replace(self, saturation_rate=None, pod_servers=None, taken_s=None)
 
 
 OVERLOADS = TableSchema.of(StepOverloadRow, "overloads", given_by=("gxsim run", "gxsim paths"))
@@ -249,7 +249,7 @@ class Overloads:
             lengths_s = self.lengths_s[pieces]
             row = self._row(stop_index, first, past, pieces[np.searchsorted(lengths_s.cumsum(), lengths_s.sum() / 2)])
             factor = np.average(factors[self.slot[pieces]], weights=lengths_s)
-            yield structs.replace(row, cause=RETRIES, retried_rate=float(factor * row.offered_rate))
+            yield copy.replace(row, cause=RETRIES, retried_rate=float(factor * row.offered_rate))
 
     def _fill_short_gaps(self, mask: NDArray) -> NDArray:
         """Return a copy of *mask*, one flag per piece of time, with the gaps shorter than ``BRIEF_S`` set to True."""

@@ -3,7 +3,7 @@
 This module picks the rows. Each type of row knows its own cells, in ``without_latency`` or ``without_capacity``.
 """
 
-from msgspec import structs
+import copy
 
 from gxsim.model.base.table import Table
 from gxsim.model.spec.request_paths import UNKNOWN_SERVERS
@@ -86,6 +86,6 @@ def _rank_known_steps(saturation: Table[SaturationRow]) -> Table[SaturationRow]:
     """Move the steps of unknown capacity to the end, and make the first of the others the bottleneck."""
     steps = sorted(saturation.records(), key=lambda step: step.saturation_rate is None)
     return saturation.schema.build(
-        structs.replace(step, bottleneck=position == 0 and step.saturation_rate is not None)
+        copy.replace(step, bottleneck=position == 0 and step.saturation_rate is not None)
         for position, step in enumerate(steps)
     )

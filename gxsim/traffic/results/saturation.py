@@ -1,10 +1,10 @@
 """Report the request rate at which each step saturates, its limiting pod and resource, and its N-1 rate."""
 
+import copy
 import math
-from typing import Annotated, Self
+from typing import Annotated
 
 import numpy as np
-from msgspec import structs
 
 from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.traffic.capacity import LIMITS, MeasuredLoad, TrafficCapacity, compute_capacity, is_sticky, limiting_resource
@@ -54,10 +54,10 @@ class SaturationRow(Row, frozen=True):
         float | None, "Saturation rate with those pods; other columns describe the initial pods", "Scaled up"
     ]
 
-    def without_capacity(self) -> Self:
-        row = structs.replace(self, servers=None, pod_servers=None, taken_s=None, now_percent=None, peak_percent=None)
-        row = structs.replace(row, saturation_rate=None, rate_without_it=None, rate_without_cache=None)
-        return structs.replace(row, short_rate=None, later_rate=None)
+    def without_capacity(self) -> SaturationRow:
+        row = copy.replace(self, servers=None, pod_servers=None, taken_s=None, now_percent=None, peak_percent=None)
+        row = copy.replace(row, saturation_rate=None, rate_without_it=None, rate_without_cache=None)
+        return copy.replace(row, short_rate=None, later_rate=None)
 
 
 SATURATION = TableSchema.of(SaturationRow, "saturation", given_by=("gxsim run", "gxsim paths"))

@@ -1,13 +1,13 @@
 """Build the traffic tables: success and latency by path, population and phase, and load by step, node and time."""
 
+import copy
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
-from typing import Annotated, Any, Self
+from typing import Annotated, Any
 
 import numpy as np
-from msgspec import structs
 from numpy.typing import NDArray
 
 from gxsim.kube.state import CPU, ClusterState
@@ -134,13 +134,13 @@ class PathRow(Row, frozen=True):
         """
         return self.endless_queue_percent > 100 * (1 - max(QUANTILES[name], QUANTILES["p99"]))
 
-    def without_latency(self) -> Self:
-        row = structs.replace(self, mean_s=None, observed_p99_s=None)
-        row = structs.replace(row, p50_s=None, p50_low_s=None, p50_high_s=None)
-        row = structs.replace(row, p90_s=None, p90_low_s=None, p90_high_s=None)
-        row = structs.replace(row, p95_s=None, p95_low_s=None, p95_high_s=None)
-        row = structs.replace(row, p99_s=None, p99_low_s=None, p99_high_s=None)
-        return structs.replace(row, p99_9_s=None, p99_9_low_s=None, p99_9_high_s=None)
+    def without_latency(self) -> PathRow:
+        row = copy.replace(self, mean_s=None, observed_p99_s=None)
+        row = copy.replace(row, p50_s=None, p50_low_s=None, p50_high_s=None)
+        row = copy.replace(row, p90_s=None, p90_low_s=None, p90_high_s=None)
+        row = copy.replace(row, p95_s=None, p95_low_s=None, p95_high_s=None)
+        row = copy.replace(row, p99_s=None, p99_low_s=None, p99_high_s=None)
+        return copy.replace(row, p99_9_s=None, p99_9_low_s=None, p99_9_high_s=None)
 
 
 PATHS = TableSchema.of(PathRow, "paths", given_by=("gxsim run", "gxsim paths"))
@@ -158,8 +158,8 @@ class WaterfallRow(Row, frozen=True):
     wait_s: Annotated[float | None, "Mean time in its queue", "Queueing"]
     service_s: Annotated[float | None, "Mean service time", "Service"]
 
-    def without_capacity(self) -> Self:
-        return structs.replace(self, wait_s=None, service_s=None)
+    def without_capacity(self) -> WaterfallRow:
+        return copy.replace(self, wait_s=None, service_s=None)
 
 
 WATERFALL = TableSchema.of(WaterfallRow, "waterfall", given_by=("gxsim run", "gxsim paths"))
@@ -184,9 +184,9 @@ class StationRow(Row, frozen=True):
     unserved_per_second: Annotated[float, "Additional calls to pods that hang, refuse or are down", "Unserved"]
     no_endpoint_per_second: Annotated[float, "Additional calls that find no endpoint"]
 
-    def without_capacity(self) -> Self:
-        row = structs.replace(self, servers_per_pod=None, utilisation_percent=None, busiest_percent=None)
-        return structs.replace(row, wait_s=None, theory_wait_s=None)
+    def without_capacity(self) -> StationRow:
+        row = copy.replace(self, servers_per_pod=None, utilisation_percent=None, busiest_percent=None)
+        return copy.replace(row, wait_s=None, theory_wait_s=None)
 
 
 STATIONS = TableSchema.of(StationRow, "stations", given_by=("gxsim run", "gxsim paths"))
@@ -205,8 +205,8 @@ class NodeTrafficRow(Row, frozen=True):
         float | None, "CPU utilisation from `nodeUsage` in the Model; empty: not documented", "Documented"
     ]
 
-    def without_capacity(self) -> Self:
-        return structs.replace(self, busy_cores=None, busy_percent=None)
+    def without_capacity(self) -> NodeTrafficRow:
+        return copy.replace(self, busy_cores=None, busy_percent=None)
 
 
 TRAFFIC_NODES = TableSchema.of(NodeTrafficRow, "traffic_nodes", given_by=("gxsim run", "gxsim paths"))
@@ -232,8 +232,8 @@ class TrafficIntervalRow(Row, frozen=True):
     p99_s: Annotated[float | None, "p99 latency of successful requests"]
     p99_9_s: Annotated[float | None, "p99.9 latency of successful requests"]
 
-    def without_latency(self) -> Self:
-        return structs.replace(self, p50_s=None, p90_s=None, p95_s=None, p99_s=None, p99_9_s=None)
+    def without_latency(self) -> TrafficIntervalRow:
+        return copy.replace(self, p50_s=None, p90_s=None, p95_s=None, p99_s=None, p99_9_s=None)
 
 
 TRAFFIC_OVER_TIME = TableSchema.of(TrafficIntervalRow, "traffic_over_time", given_by=("gxsim run", "gxsim paths"))
@@ -253,8 +253,8 @@ class DelayModelRow(Row, frozen=True):
     def has_latency(self) -> bool:
         return any(latency_s is not None for latency_s in (*self.p50_s.values(), *self.p99_s.values()))
 
-    def without_latency(self) -> Self:
-        return structs.replace(self, p50_s=dict.fromkeys(self.p50_s), p99_s=dict.fromkeys(self.p99_s))
+    def without_latency(self) -> DelayModelRow:
+        return copy.replace(self, p50_s=dict.fromkeys(self.p50_s), p99_s=dict.fromkeys(self.p99_s))
 
 
 DELAYS = TableSchema.of(DelayModelRow, "delays", given_by=("gxsim paths",))
@@ -542,7 +542,7 @@ def station_table(traffic: Traffic) -> Table[StationRow]:
             )
             servers = round(float(capacity_s.sum() / alive_s.sum()), 9)
             rows.append(
-                structs.replace(
+                copy.replace(
                     idle,
                     pods=max(1, round(float(alive_s.sum()) / lasts_s)),
                     servers_per_pod=servers,

@@ -4,13 +4,12 @@ Metrics depend on neither the machine nor the order of files. Speed is CPU time 
 because no two CI runners are equally fast.
 """
 
+import copy
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Annotated, Literal, Unpack, cast, get_args
-
-from msgspec import structs
 
 from gxsim.analysis.base.fix_table import Fix, FixRow, Label, tabulate_fixes
 from gxsim.analysis.base.result import CommandResult, tables_by_name
@@ -403,7 +402,7 @@ def compare(
         comparisons = _compare_case(known, measured, tolerances.get(measured.name, {}), suite.speed_percent)
         exempt = _exempt_metrics(suite, known, measured)
         findings += [
-            structs.replace(comparison, verdict="changed", detail=comparison.detail or exempt[comparison.figure])
+            copy.replace(comparison, verdict="changed", detail=comparison.detail or exempt[comparison.figure])
             if comparison.verdict == "worse" and comparison.figure in exempt
             else comparison
             for comparison in comparisons
@@ -560,9 +559,9 @@ def _account_for_lost_pods(
     accounted = []
     for finding in findings:
         if finding.figure == "pending" and newly_pending and (before.places or not finding.before):
-            finding = structs.replace(finding, detail=_name_pods(newly_pending))
+            finding = copy.replace(finding, detail=_name_pods(newly_pending))
         if finding.verdict == "better" and reason:
-            finding = structs.replace(finding, verdict="changed", detail=finding.detail or reason)
+            finding = copy.replace(finding, verdict="changed", detail=finding.detail or reason)
         accounted.append(finding)
     return accounted
 

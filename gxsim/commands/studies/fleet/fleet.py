@@ -1,11 +1,10 @@
 """Compare several clusters by their single points of failure, N-1 headroom and drain blockers."""
 
+import copy
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from typing import Annotated, Any, NamedTuple
-
-from msgspec import structs
 
 from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.base.runs.runner import SimulationStart
@@ -235,9 +234,9 @@ def _with_headroom(row: FleetClusterRow, case: Case) -> FleetClusterRow:
     """Return *row* with the cells on N-1 headroom."""
     answers = (room for room in headroom(case).main_rows if (room.counting, room.situation) == ("requests", "n-1"))
     if (room := next(answers, None)) is None:  # a single-node cluster
-        return structs.replace(row, room=0, room_limited=False, room_limited_by="no node is left")
-    row = structs.replace(row, room=room.fits, room_limited=room.limited, room_limited_by=str(room.binds))
-    return structs.replace(row, room_lost=room.worst_loss, room_otherwise=room.other_fits, pending=room.pending)
+        return copy.replace(row, room=0, room_limited=False, room_limited_by="no node is left")
+    row = copy.replace(row, room=room.fits, room_limited=room.limited, room_limited_by=str(room.binds))
+    return copy.replace(row, room_lost=room.worst_loss, room_otherwise=room.other_fits, pending=room.pending)
 
 
 def _with_drains(row: FleetClusterRow, case: Case, limit: int) -> FleetClusterRow:
@@ -248,7 +247,7 @@ def _with_drains(row: FleetClusterRow, case: Case, limit: int) -> FleetClusterRo
         start, limit or budget.count_runs(estimate_work(start.state), nodes, decides_verdict=True)
     )
     blockers = [blocker for node_blockers in drains.blockers.values() for blocker in node_blockers]
-    return structs.replace(
+    return copy.replace(
         row,
         blocked_nodes=tuple(drains.blockers),
         drain_blockers=tuple(dict.fromkeys(f"{blocker.pod} ({blocker.cause})" for blocker in blockers if blocker.pod)),

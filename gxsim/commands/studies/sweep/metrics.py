@@ -1,13 +1,12 @@
 """Define the metrics of a study, and read their values from a run."""
 
+import copy
 import re
 from collections import ChainMap
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from fnmatch import fnmatchcase
 from typing import NamedTuple
-
-from msgspec import structs
 
 from gxsim.analysis.base.runs.runner import SimulationStart
 from gxsim.analysis.inputs.input_summary import InputSummary, summarise_input
@@ -151,7 +150,7 @@ def _read_metric(tables: Mapping[str, AnyTable], name: str, argument: str) -> Me
 def _without_queued(phase: PathRow) -> PathRow:
     """Return a row of the ``paths`` table in which requests in an unbounded queue count as not answered."""
     queued = round(phase.sent * phase.endless_queue_percent / 100)
-    return structs.replace(phase, answered=max(0, phase.answered - queued))
+    return copy.replace(phase, answered=max(0, phase.answered - queued))
 
 
 def _downtime_s(tables: Mapping[str, AnyTable], pattern: str, excluded: Collection[str]) -> tuple[float, str]:

@@ -1,10 +1,9 @@
 """Report of ``gxsim audit``: documented statements checked against the model and the recorded cluster."""
 
+import copy
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from textwrap import shorten
-
-from msgspec import structs
 
 from gxsim.analysis.base.fix_table import list_fixes, select_fixes
 from gxsim.commands.failures.run.report.screen import about_run
@@ -92,7 +91,7 @@ def _claims_table(result: Audit, claims: Sequence[ClaimRow]) -> Grid:
     for claim in claims:
         verdict, parts = find_worst_verdict(claim), assertions[claim.id]
         if _is_decided_by_record(claim):
-            parts = [structs.replace(part, verdict=part.record_verdict, value=part.record_value) for part in parts]
+            parts = [copy.replace(part, verdict=part.record_verdict, value=part.record_value) for part in parts]
         deciding = [part for part in parts if part.verdict == verdict]
         stated, actual = (_cut(text) for text in summarize_values(deciding))
         actual = f"{actual}*" if _is_decided_by_record(claim) else actual
