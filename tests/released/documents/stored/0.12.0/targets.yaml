@@ -1,0 +1,5 @@
+apiVersion: gxsim/v1alpha1
+kind: Suite
+spec:
+  expect:
+    - unavailable(shop/postgres) < 3m
