@@ -200,17 +200,3 @@ def test_the_score_reuses_only_runs_that_do_not_depend_on_the_scheduling_order(m
     search.compare_orders(nodes, Judge(Suite(), sweep.classifier), is_decided=False)
     reused = {failure.name: impact.down for failure, impact in search.impacts_for_score().items()}
     assert reused == {"b": {"default/search"}}
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("seed", [1, 2, 3])
-def test_a_failure_is_explained_in_its_worst_order(monkeypatch, seed):
-    """After node a fails, api preempts search in only some orders."""
-    monkeypatch.setattr("gxsim.analysis.base.runs.order_search.MAX_RUNS", 8)
-    objects = [builders.node("a", cpu="4"), builders.node("b", cpu="3"), builders.node("c", cpu="4")]
-    for name, cpu in (("api", "3"), ("web", "1")):
-        objects += workload(name, "ac", cpu=cpu, pod_spec={"priority": 9})
-    case = gxsim.load(builders.snapshot(*objects, *workload("search", "b", cpu="2"))).with_seed(seed)
-    result = gxsim.survive(case, sizes=1, score=False, advise=False)
-    damage = next(damage for damage in result.damages if damage.failure.name == "a")
-    assert [outage.name for outage in result.explain(damage).outages] == ["default/search"]

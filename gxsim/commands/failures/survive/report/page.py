@@ -71,7 +71,7 @@ STATED_CAVEATS = (STATELESS_CONDITION, TOLERATION_CAVEAT)  # by the text of a st
 @use_name_lists(None)
 def survive_files(survival: Survival, written: WrittenPlan | None = None) -> dict[str, str]:
     """Return the page, result.json and the tables by file name."""
-    today = survive_answer(survival, with_causes=False)
+    today = survive_answer(survival)
     answer = explain_gaps(with_portable_paths(today))
     if written:
         risks = [refer_to_steps(risk, written.whole.steps) for risk in answer.risks]

@@ -113,13 +113,10 @@ MAX_NAMED_UNHARMED = 3
 MAX_HARMLESS_WIDTH = 44
 
 
-def survive_answer(
-    result: Survival, *, options: Sequence[str] = (), with_fixes: bool = True, with_causes: bool = True
-) -> Answer:
+def survive_answer(result: Survival, *, options: Sequence[str] = (), with_fixes: bool = True) -> Answer:
     """Report what failures do to each workload.
 
-    *options* are added to the suggested command. Trying fixes and the table of causes take further runs, which
-    *with_fixes* and *with_causes* can turn off.
+    *options* are added to the suggested command. Trying fixes takes further runs, which *with_fixes* can turn off.
     """
     ranked = list_risks(result)
     fixes = list_fixes(result.fixes) if with_fixes else []
@@ -139,7 +136,7 @@ def survive_answer(
         ),
         blocks=list(_build_other_blocks(result, fixes)),
         details=lambda: [
-            *detail_grids(result, with_causes=with_causes),
+            *detail_grids(result),
             unseen_grid(result.assessment),
             absent_backends_grid(result.assessment),
             unknown_starts_grid(result.assessment),

@@ -17,25 +17,21 @@ from gxsim.analysis.failures.outage.damage import (
 )
 from gxsim.analysis.failures.outage.impact import Impact
 from gxsim.analysis.fit.utilisation.meter import has_load
-from gxsim.commands.failures.lose.report.table import LossWording
 from gxsim.commands.failures.survive.report.root_causes import root_causes_grid
 from gxsim.commands.failures.survive.result import REGION, ZONE_LABELS, Survival, SurvivalRow
-from gxsim.report.common.costly_details import omit_detail
 from gxsim.report.common.unknown import AT_LEAST, UNKNOWN_CELL, usage_note
 from gxsim.report.failures.applications import applications_grid, exceptions_grid
 from gxsim.report.failures.impacts import ShortNames, background_clause
 from gxsim.report.failures.overloads import overload_clause
 from gxsim.report.sections.node_pools import describe_pool_response
-from gxsim.report.text.formatting import approximate_duration, approximate_range, counted, listed, percent, plural
+from gxsim.report.text.formatting import approximate_range, counted, listed, percent, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, Wrapping, drop_constant_columns, row
 from gxsim.report.text.short_names import MAX_ROW_NAMES, list_whole_names
 from gxsim.report.text.table_drawing import draw_table
 from gxsim.simulation.dependencies.graph import CHANNEL, DNS, PATH, SERVICE
-from gxsim.simulation.dependencies.propagation import FAILS, STATES
 from gxsim.simulation.reasons.causes import format_cause
 from gxsim.util.sentences import Option, Sentence
 
-MAX_EXPLAINED = 12  # the worst failures, which are simulated again for their causes
 TABLE_WIDTH = 82  # what the column "Stay down" and the gaps leave of 100
 MIN_IMPACT_WIDTH = 24
 MAX_OWNERS_WIDTH = 18
@@ -142,7 +138,7 @@ def _damage_grid(result: Survival, title: str, damages: Sequence[Damage], legend
     return drop_constant_columns(grid) if is_only_overload else grid
 
 
-def detail_grids(result: Survival, *, with_causes: bool = True) -> Iterator[Grid]:
+def detail_grids(result: Survival) -> Iterator[Grid]:
     """Yield the tables that ``-v`` adds, most useful first."""
     owners = result.owners_of if result.owner_label else None
     yield _already_down_grid(result)
@@ -156,9 +152,6 @@ def detail_grids(result: Survival, *, with_causes: bool = True) -> Iterator[Grid
     yield exceptions_grid(result.assessment)
     if any(cause.dependants for cause in result.root_causes):
         yield applications_grid(result.assessment, owners)
-    explains_failures = any(damage.causes for damage in result.harmful())
-    if with_causes and explains_failures and not omit_detail("Causes", "impacts"):
-        yield _causes_grid(result)
     yield _recovery_grid(result)
     yield _new_nodes_grid(result)
     rows = tuple(row(workload, why) for workload, why in result.never_replaced.items())
@@ -188,34 +181,6 @@ def _already_down_grid(result: Survival) -> Grid:
         Heading("Owner"),
     )
     return Grid(name="failing_before", title="Already down", columns=columns, rows=tuple(rows))
-
-
-def _explain_outages(result: Survival, damage: Damage) -> dict[tuple[str, str], str]:
-    """Return what ``lose`` says about each outage of *damage*, by kind and name. That takes another run."""
-    if not (damage.down and damage.method == EvaluationMethod.SIMULATED):
-        return {}
-    wording = LossWording(result.explain(damage))
-    outages = (impact for impact in wording.impacts if impact.is_down)
-    return {(outage.vertex.kind, outage.vertex.key): wording.describe(outage).why for outage in outages}
-
-
-def _causes_grid(result: Survival) -> Grid:
-    """Tabulate why each single node failure takes down what it does."""
-    rows = []
-    for number, damage in enumerate(result.harmful()):
-        details = _explain_outages(result, damage) if number < MAX_EXPLAINED else {}
-        for failing in damage.causes:
-            why = details.get((failing.kind, failing.object)) or str(failing.why)
-            is_certain = failing.state == STATES[FAILS]
-            downtime = approximate_duration(failing.failing_s) if is_certain else "may go down"
-            kind = f"{failing.kind.lower()} " if failing.kind in (PATH, CHANNEL) else ""
-            owner = str(result.owners.get((failing.kind, failing.object), ""))
-            rows.append(row(damage.label, f"{kind}{failing.object}", downtime, why, owner))
-    columns = (
-        Heading("Node"),
-        *(Heading(title, keep_if_constant=True) for title in ("Affected", "Downtime", "Cause", "Owner")),
-    )
-    return Grid(name="impacts", title="Causes", columns=columns, rows=tuple(rows))
 
 
 def _recovery_grid(result: Survival) -> Grid:

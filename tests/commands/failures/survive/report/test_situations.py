@@ -32,7 +32,7 @@ def describe_grid(grid):
 
 
 def describe_screen(result):
-    answer = survive_answer(result, with_causes=False)
+    answer = survive_answer(result)
     yield f"{answer.verdict}: {answer.headline}"
     yield from (f"risk: {risk.title}; {risk.why} {' '.join(risk.owners)}" for risk in answer.risks)
     yield from describe_grid(answer.table)
