@@ -12,7 +12,7 @@ from gxsim.report.common.outline import OTHER_FINDINGS, Outline, build_outline, 
 from gxsim.report.common.risk_list import MAX_BLOCKS, risks_grid
 from gxsim.report.common.short_foot import FOOT_LABEL_WIDTH, MAX_FOOT_LINES, list_foot_paragraphs
 from gxsim.report.common.spelling import WIDE
-from gxsim.report.text.grid import Cell, Grid, drop_constant_columns, with_brief_notes
+from gxsim.report.text.grid import Cell, Grid, drop_constant_columns
 from gxsim.report.text.name_lists import current_name_lists, use_name_lists
 from gxsim.report.text.paragraphs import labelled_lines, paragraph_lines, wrap_sentence
 from gxsim.report.text.printable import printable_line
@@ -222,11 +222,11 @@ def _foot_lines(outline: Outline, width: int) -> list[Line]:
     return [line for label, text in paragraphs for line in labelled_lines(label.ljust(FOOT_LABEL_WIDTH), text, width)]
 
 
-def _table_lines(grid: Grid | None, screen: Screen, pointers: Pointers | None, max_lines: int | None) -> list[Line]:
-    """Lay out one table. With *max_lines*, it has no minor rows and may have brief notes."""
-    if grid is not None and max_lines is not None:
-        grid = _without_minor_rows(_fit_notes(grid, screen, max_lines))
-    if grid is None or not grid.rows:
+def _table_lines(grid: Grid, screen: Screen, pointers: Pointers | None, max_lines: int | None) -> list[Line]:
+    """Lay out one table. With *max_lines*, it has no minor rows."""
+    if max_lines is not None:
+        grid = replace(grid, rows=grid.rows[: len(grid.rows) - grid.minor_rows])
+    if not grid.rows:
         return []
     return _table_block(grid, screen, pointers, min_rows=max(MIN_ROWS, grid.min_rows)).lines(max_lines)
 
@@ -246,8 +246,7 @@ def _verbose_blocks(answer: Answer, screen: Screen) -> list[list[Line]]:
     for grid in answer.grids[:-1]:
         max_lines = None if _shows_all_rows(screen) else MAX_TABLE_LINES
         opening += [[], *_table_block(grid, screen, pointers).lines(max_lines)]
-    last = answer.grids[-1] if answer.grids else None
-    main = _table_block(last, screen, pointers) if last and last.rows else None
+    main = _table_block(answer.grids[-1], screen, pointers) if answer.grids else None
     if answer.beginning is not None and not screen.wide:
         answer = replace(answer, beginning=with_brief_assumptions(answer.beginning, outline.foot.assumed))
     grids = _list_details(answer)
@@ -298,7 +297,7 @@ def _list_details(answer: Answer) -> list[Grid]:
     lists = current_name_lists()
     with use_name_lists(lists if lists.is_complete else None):
         grids = detail_grids(answer)
-    shown = [grid.rows for grid in (answer.table, answer.second_table) if grid]
+    shown = [grid.rows for grid in answer.grids]
     return [grid for grid in grids if grid.paragraphs or grid.rows not in shown]
 
 
@@ -368,28 +367,3 @@ def _table_block(grid: Grid, screen: Screen, pointers: Pointers | None, *, min_r
 
 def _list_texts(grid: Grid, cells: tuple[Cell, ...]) -> list[str]:
     return [*(cell.text for cell in cells), *(note.text for note in grid.notes.get(cells, ()))]
-
-
-def _fit_notes(grid: Grid, screen: Screen, max_lines: int) -> Grid:
-    """Shorten the notes of *grid*, last first, while the rows that are always shown exceed *max_lines*."""
-    if not grid.notes:
-        return grid
-    has_more_rows = len(grid.rows) - grid.minor_rows > grid.min_rows
-    noted = [position for position, cells in enumerate(grid.rows[: grid.min_rows]) if cells in grid.notes]
-    for position in reversed(noted[1:]):
-        lines, brief = _count_pinned_lines(grid, screen), with_brief_notes(grid, position)
-        if lines + has_more_rows <= max_lines:
-            break
-        if _count_pinned_lines(brief, screen) < lines:
-            grid = brief
-    return grid
-
-
-def _count_pinned_lines(grid: Grid, screen: Screen) -> int:
-    header, rows, _ = lay_out(replace(grid, rows=grid.rows[: grid.min_rows]), screen.width)
-    return len(header) + sum(map(len, rows))
-
-
-def _without_minor_rows(grid: Grid) -> Grid:
-    rows = grid.rows[: len(grid.rows) - grid.minor_rows]
-    return replace(grid, rows=rows, narrow=grid.narrow and _without_minor_rows(grid.narrow))

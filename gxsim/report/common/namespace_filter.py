@@ -29,8 +29,7 @@ class NamespaceFilter:
         def is_kept(cells: tuple[Cell, ...]) -> bool:
             return self.scope.has_row({name: cells[index].text for name, index in positions.items()})
 
-        narrow = grid.narrow and self.filter_grid(grid.narrow)
-        return replace(grid, rows=tuple(filter(is_kept, grid.rows)), narrow=narrow)
+        return replace(grid, rows=tuple(filter(is_kept, grid.rows)))
 
     def filter_table(self, document: TableDocument) -> TableDocument:
         """Return a JSON table without the rows of other namespaces."""

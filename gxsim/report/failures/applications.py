@@ -55,7 +55,6 @@ from gxsim.report.text.table_drawing import draw_table
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE, DNS, PROVIDER_NAMES, Vertex
 from gxsim.util.sentences import Option, Sentence, gxsim_command, join_sentences, with_remark, without_full_stop
 
-MAX_PINNED_ROWS = 12  # applications that stay down or miss a target are shown even if the screen is full
 FULL_TABLE_WIDTH = 120  # below this, failures without a target may be hidden
 NO_LOSS = "no loss"
 TITLES = {Disruption.NODE: "Node fails", Disruption.ZONE: "Zone fails", Disruption.DRAIN: "Drain", None: "Downtime"}
@@ -66,38 +65,24 @@ def applications_grid(
     assessment: Assessment, owners: Callable[[Iterable[Impact]], Sequence[str]] | None = None
 ) -> Grid:
     """Tabulate the applications that suffer anything, worst first. *owners* adds a column."""
-    has_suite = bool(assessment.judge.suite)
-    columns = application_columns(assessment, has_owners=owners is not None)
-    rows, narrow_rows, pinned = [], [], 0
-    shown = list_shown(assessment)
-    for application in shown:
+    rows = []
+    for application in list_shown(assessment):
         cells = [Cell(assessment.judge.applications.label(application))]
         if doubt := describe_doubt(assessment, application):
             cells += [*doubt.outcomes, doubt.status, *([Cell("–")] if owners else [])]
             rows.append(row(*cells, doubt.cause))
-            narrow_rows.append(rows[-1])
             continue
         outcomes = assessment.outcomes[application]
         worst = next(iter(outcomes.values())).worst
         cells += (outcome_cell(assessment, outcomes.get(kind)) for kind in assessment.kinds)
-        if has_suite:
+        if assessment.judge.suite:
             cells.append(target_cell(assessment, worst))
         if owners:
             impacts = (judgement.impact for outcome in outcomes.values() for judgement in outcome.judgements)
             cells.append(Cell(", ".join(owners(impacts)) or "–"))
         rows.append(row(*cells, explain_outcome(assessment, outcomes[worst.failure])))
-        narrow_rows.append(row(*cells, describe_cause(assessment, worst, for_chart=True)))
-        if worst.status is Status.VIOLATED or (assessment.counts(worst) and outcomes[worst.failure].stays_down):
-            pinned = len(rows)
-    grid = Grid(
-        name=APPLICATIONS.name,
-        title="Applications",
-        columns=columns,
-        rows=tuple(rows),
-        min_rows=min(pinned, MAX_PINNED_ROWS),
-        minor_rows=sum(_is_minor(assessment, application) for application in shown),
-    )
-    return replace(grid, narrow=replace(grid, rows=tuple(narrow_rows)))
+    columns = application_columns(assessment, has_owners=owners is not None)
+    return Grid(name=APPLICATIONS.name, title="Applications", columns=columns, rows=tuple(rows))
 
 
 def application_columns(assessment: Assessment, *, has_owners: bool) -> tuple[Heading, ...]:

@@ -10,13 +10,11 @@ from gxsim.analysis.failures.targets.judge import Judge, Judgement
 from gxsim.analysis.failures.targets.root_causes import Consequence
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.report.failures.impacts import TITLES, entry_point_name
-from gxsim.report.text.formatting import approximate_duration, counted, plural
-from gxsim.report.text.grid import RowNote
+from gxsim.report.text.formatting import approximate_duration, plural
 from gxsim.report.text.name_lists import join_first_names
 from gxsim.report.text.short_names import MAX_ROW_NAMES
 from gxsim.simulation.dependencies.graph import PATH
 
-MAX_BRIEF_WIDTH = 30
 MIN_LONGER_RATIO = 1.5  # a dependant that is down this much longer than its cause shows its own downtime
 OUTAGES = (Effect.DOWN, Effect.AT_RISK)
 VERBS = {
@@ -65,25 +63,20 @@ def choose_verbs(dependants: Iterable[Judgement]) -> Mapping[Consequence, str]:
 
 def describe_dependants(
     judge: Judge, dependants: Iterable[Judgement], cause_s: float | None, *, in_full: bool = False
-) -> RowNote | None:
-    """Say what a cause that lasts *cause_s* takes down. Users and hosts come first. Return None if that is nothing.
+) -> str:
+    """Say what a cause that lasts *cause_s* takes down. Users and hosts come first. Return "" if that is nothing.
 
     All but ``MAX_ROW_NAMES`` of them are only counted, unless the note is wanted *in_full*.
     """
     worst_first = sorted(dependants, key=Consequence.of, reverse=True)
     by_consequence, verbs = name_dependants(judge, worst_first, cause_s), choose_verbs(worst_first)
-    if not by_consequence:
-        return None
     with_requests = {Consequence.of(item) for item in worst_first if item.impact.object.kind == PATH}
     clauses, limit = [], MAX_ROW_NAMES + 1 - len(by_consequence)
     for consequence, names in by_consequence.items():
         noun = "dependant" if consequence in with_requests else ""  # "15 more" would read as requests
         clauses.append(f"{verbs[consequence]} {join_first_names(names, len(names) if in_full else limit, noun=noun)}")
         limit = 1
-    first, names = next(iter(by_consequence.items()))
-    count = f"{verbs[first]} {counted(len(names), 'other')}"
-    brief = clauses[0] if len(clauses[0]) <= MAX_BRIEF_WIDTH else count
-    return RowNote("; ".join(clauses), brief)
+    return "; ".join(clauses)
 
 
 def name_dependants(

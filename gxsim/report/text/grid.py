@@ -36,13 +36,9 @@ class Cell(NamedTuple):
 
 
 class RowNote(NamedTuple):
-    """A line below a row. On a full screen it may give way to its ``brief`` form, if any, within the last cell.
-
-    Outside a terminal, it ends the cell at the index ``column``.
-    """
+    """A line below a row. Outside a terminal, it ends the cell at the index ``column``."""
 
     text: str
-    brief: str = ""
     column: int = -1
 
 
@@ -67,11 +63,9 @@ class Heading(NamedTuple):
         return self.column or COLUMNS_BY_TITLE.get(self.title, self.title.lower())
 
 
-def heading(column: Column, min_terminal_width: int = 0, *, meaning: str = "") -> Heading:
+def heading(column: Column, min_terminal_width: int = 0) -> Heading:
     """Build the heading for a *column* of a result table, with the title that its schema declares."""
-    return Heading(
-        column.title or column.name, column.type in (int, float), min_terminal_width, meaning, column=column.name
-    )
+    return Heading(column.title or column.name, column.type in (int, float), min_terminal_width, column=column.name)
 
 
 def headings(schema: TableSchema[Any], *names: str) -> tuple[Heading, ...]:
@@ -87,12 +81,10 @@ class Grid:
     ----------
     name
         Name of the result table that holds the underlying values.
-    note, missing, legend
-        Text above the table: the verdict, what the input lacks, and how to read the table.
+    note, legend
+        Text above the table: the verdict, and how to read the table.
     notes
         The lines below a row, by its cells. Only a terminal has them apart; see ``with_inline_notes``.
-    narrow
-        An alternative with fewer columns, for terminals in which this one does not fit.
     records_below
         In a terminal narrower than this, each row is printed as a block of ``title: value`` lines.
     min_rows, minor_rows
@@ -102,12 +94,10 @@ class Grid:
     name: str
     title: str
     note: str = ""
-    missing: tuple[str, ...] = ()
     legend: str = ""
     columns: tuple[Heading, ...]
     rows: tuple[tuple[Cell, ...], ...]
     notes: Mapping[tuple[Cell, ...], tuple[RowNote, ...]] = field(default_factory=dict, hash=False)
-    narrow: Grid | None = None
     records_below: int = 0
     min_rows: int = 0
     minor_rows: int = 0
@@ -121,17 +111,10 @@ class Grid:
                 )
 
     @property
-    def full_legend(self) -> str:
-        """The meanings of the columns, followed by ``legend``."""
-        meanings = (f"{column.title}: {column.meaning}." for column in self.columns if column.meaning)
-        return join_sentences([*meanings, self.legend])
-
-    @property
     def paragraphs(self) -> list[str]:
-        """The text between the title and the table. It is a single paragraph unless input is missing."""
-        if self.missing:
-            return [text for text in (self.note, *self.missing, self.full_legend) if text]
-        text = join_sentences([self.note, self.full_legend])
+        """The text between the title and the table, if any: ``note``, the meanings of the columns, and ``legend``."""
+        meanings = (f"{column.title}: {column.meaning}." for column in self.columns if column.meaning)
+        text = join_sentences([self.note, *meanings, self.legend])
         return [text] if text else []
 
 
@@ -157,18 +140,6 @@ def with_inline_notes(grid: Grid) -> Grid:
             extended[note.column] = cell._replace(text=f"{cell.text}; {note.text}")
         rows.append(tuple(extended))
     return replace(grid, rows=tuple(rows), notes={})
-
-
-def with_brief_notes(grid: Grid, position: int) -> Grid:
-    """Return *grid* with those notes of the row at *position* in its last cell that have a brief form."""
-    notes = grid.notes.get(grid.rows[position], ())
-    *others, last = grid.rows[position]
-    cells = *others, last._replace(text="; ".join([last.text, *(note.brief for note in notes if note.brief)]))
-    return replace(
-        grid,
-        rows=(*grid.rows[:position], cells, *grid.rows[position + 1 :]),
-        notes={**grid.notes, cells: tuple(note for note in notes if not note.brief)},
-    )
 
 
 def drop_constant_columns(grid: Grid) -> Grid:

@@ -24,7 +24,6 @@ def draw_table[R: Row](
     title: str,
     *columns: DrawnColumn[R],
     rows: Iterable[R] | None = None,
-    note: str = "",
     legend: str = "",
     records_below: int = 0,
 ) -> Grid:
@@ -41,13 +40,7 @@ def draw_table[R: Row](
     records = table.records() if rows is None else rows
     cells = tuple(row(*(formatter(record) for formatter in formatters)) for record in records)
     return Grid(
-        name=table.name,
-        title=title,
-        note=note,
-        legend=legend,
-        columns=tuple(headings),
-        rows=cells,
-        records_below=records_below,
+        name=table.name, title=title, legend=legend, columns=tuple(headings), rows=cells, records_below=records_below
     )
 
 

@@ -101,8 +101,6 @@ def lay_out(grid: Grid, width: int, *, wide: bool = False) -> TableLayout:
     while optional and not _can_fit_readably(list(columns.values()), width):
         del columns[optional.pop()]
     shown = list(columns.values())
-    if grid.narrow and not _can_fit_readably(shown, width):
-        return lay_out(grid.narrow, width)
     rows = [[cells[index] for index in columns] for cells in rows]
     hidden = [heading.title for index, heading in enumerate(grid.columns) if index not in columns]
     layout = _allocate_widths(shown, width) if width >= max(MIN_TABLE_WIDTH, grid.records_below) else None

@@ -227,7 +227,7 @@ def list_notes(assessment: Assessment, cause: RootCause, *, in_full: bool = Fals
     uncovered = [item for item in dependants if not item.is_settled]
     is_partly_accepted = bool(uncovered) and cause.lead.status is Status.ACCEPTED
     shown = uncovered if is_partly_accepted else dependants
-    note = describe_dependants(assessment.judge, shown, cause.lead.downtime_s, in_full=in_full)
-    if note and is_partly_accepted:
-        return (RowNote(f"is accepted, but also {note.text}; see takesDown"),)
-    return (note,) if note else ()
+    text = describe_dependants(assessment.judge, shown, cause.lead.downtime_s, in_full=in_full)
+    if text and is_partly_accepted:
+        text = f"is accepted, but also {text}; see takesDown"
+    return (RowNote(text),) if text else ()
