@@ -10,6 +10,7 @@ from gxsim.report.common.costly_details import omit_detail
 from gxsim.report.text.formatting import approximate_duration
 from gxsim.report.text.grid import Grid, Heading, row
 from gxsim.simulation.reasons import brief_text
+from gxsim.util.grouping import group_by
 from gxsim.util.sentences import Option, Sentence
 
 
@@ -19,9 +20,7 @@ def recovery_grids(tables: Mapping[str, AnyTable]) -> list[Grid]:
         return []
     if tables[RECOVERY_ACTIONS.name].is_deferred and omit_detail("Recovery actions", RECOVERY_ACTIONS.name):
         return []
-    groups: dict[tuple[str, ...], list[RecoveryActionRow]] = {}
-    for action in RECOVERY_ACTIONS.read(tables):
-        groups.setdefault(_recovery_cells(action), []).append(action)
+    groups = group_by(RECOVERY_ACTIONS.read(tables), _recovery_cells)
     return [
         Grid(
             name=RECOVERY_ACTIONS.name,

@@ -32,6 +32,7 @@ from gxsim.report.common.block import Foot
 from gxsim.report.text.formatting import listed
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.report.text.name_lists import current_name_lists
+from gxsim.util.grouping import group_by
 from gxsim.util.sentences import Option, Sentence, as_sentence, join_sentences, without_full_stop
 from gxsim.util.units import counted
 
@@ -85,10 +86,8 @@ def describe_input(answer: Answer, namespace: str = "") -> Foot:
         notes = (note for note in beginning.notes if not (note.gap and note.gap.reason in reasons))
         beginning = replace(beginning, notes=tuple(notes))
     judges_services = answer.verdict is not None and (ABOUT_SERVICES in answer.about or not answer.reports_baseline)
-    ranked: dict[NoteCode | None, list[Note]] = defaultdict(list)
-    for note in beginning.notes:
-        if note.category != LEFT_OUT:
-            ranked[note.code if note.code in RANKED_CODES else None].append(note)
+    remaining = (note for note in beginning.notes if note.category != LEFT_OUT)
+    ranked = group_by(remaining, lambda note: note.code if note.code in RANKED_CODES else None)
     is_about_failures = ABOUT_START_UPS in answer.about
     on_raft = describe_notes(ranked[NoteCode.ASSUMED_RAFT_GROUP])  # ranked low, because any sign against it is a gap
     on_placement = describe_notes(ranked[NoteCode.GIVEN_PLACEMENT])
@@ -179,6 +178,13 @@ def missing_kinds_caveat(
     return f"The input lacks {listed(names, max_names)}{f', so {consequence}' if consequence else ''}."
 
 
+def describe_missing_kinds(beginning: InputSummary, kinds: Sequence[str]) -> str:
+    """Name all *kinds* that the input lacks, and say how to export them. Return "" for none."""
+    if not kinds:
+        return ""
+    return join_sentences([missing_kinds_caveat(beginning, kinds, len(kinds)), export_hint(beginning, kinds)])
+
+
 def _absent_kinds(beginning: InputSummary) -> set[str]:
     return {kind for note in beginning.notes if note.code is not NoteCode.PARTIAL_KIND for kind in note.missing}
 
@@ -203,7 +209,8 @@ def describe_notes(notes: Sequence[Note]) -> Foot:
     for category in CATEGORIES:
         others = [note for note in prominent if note.category == category and note not in operators]
         if category == ASSUMED:  # a list of subjects would not say what is assumed about them
-            foot = sum((_summarise_notes(category, alike) for alike in _group_by_reason(others)), foot)
+            for alike in group_by(others, lambda note: note.reason).values():
+                foot += _summarise_notes(category, alike)
         elif others:
             foot += _summarise_notes(category, others)
         if category == NOT_MODELLED and operators:
@@ -225,13 +232,6 @@ def _summarise_notes(category: str, notes: Sequence[Note]) -> Foot:
         return Foot(assumed=[f"For {subjects[0]}: {notes[0].reason}."])
     reason = without_full_stop(notes[0].reason)  # in brackets, because a subject may be a noun or a whole clause
     return Foot(assumed=[as_sentence(f"{listed(subjects, MAX_NAMES)} (" + reason + ")")])
-
-
-def _group_by_reason(notes: Sequence[Note]) -> list[list[Note]]:
-    groups = defaultdict(list)
-    for note in notes:
-        groups[note.reason].append(note)
-    return list(groups.values())
 
 
 def _summarise(category: str, notes: Sequence[Note]) -> str:
@@ -289,12 +289,7 @@ def input_grid(beginning: InputSummary) -> Grid:
     """Tabulate everything that was skipped, assumed or already broken in the input."""
     rows = [row(*cells) for cells in (*_initial_state_rows(beginning), *_note_rows(beginning.notes))]
     kinds = list(dict.fromkeys(kind for note in beginning.notes for kind in note.missing))
-    hint = (
-        join_sentences([missing_kinds_caveat(beginning, kinds, len(kinds)), export_hint(beginning, kinds)])
-        if kinds
-        else ""
-    )
-    return replace(_notes_grid(rows), note=hint)
+    return replace(_notes_grid(rows), note=describe_missing_kinds(beginning, kinds))
 
 
 def notes_grid(notes: Sequence[Note]) -> Grid:
@@ -329,10 +324,8 @@ def _initial_state_rows(beginning: InputSummary) -> Iterator[tuple[str, str, str
     if beginning.pods:
         detail = ", ".join(f"{count} {origin}" for origin, count in origins.items() if count)
         yield "Pods", counted(beginning.pods, "pod"), detail
-    pending = defaultdict(list)
-    for pod in beginning.pending.records():
-        pending[str(pod.why)].append(pod.pod)
-    yield from (("Pending", listed(pods, MAX_SUBJECTS), why) for why, pods in pending.items())
+    for why, pending in group_by(beginning.pending.records(), lambda entry: str(entry.why)).items():
+        yield "Pending", listed([entry.pod for entry in pending], MAX_SUBJECTS), why
     yield from (("Rejected", entry.workload, str(entry.why)) for entry in beginning.refused.records())
     for names, detail in (
         (beginning.unready_services, "no ready endpoint"),

@@ -5,12 +5,11 @@ from dataclasses import asdict
 from typing import Any
 
 from gxsim.analysis.base.state.service_status import ServiceStatus
-from gxsim.analysis.inputs.gap_needs import export_hint
 from gxsim.analysis.inputs.input_summary import InputSummary
 from gxsim.model.base.applied_change import AppliedChange
 from gxsim.model.base.notes import Note
 from gxsim.report.common.answer import Answer
-from gxsim.report.common.caveats import missing_kinds, missing_kinds_caveat
+from gxsim.report.common.caveats import describe_missing_kinds, missing_kinds
 from gxsim.report.common.document import to_json_types
 from gxsim.report.common.gaps import gap_document
 
@@ -68,14 +67,11 @@ def input_summary_document(beginning: InputSummary, *, about: Collection[str] = 
     if beginning.separate_databases:
         declared_first = sorted(beginning.separate_databases, key=lambda databases: not databases.is_stated)
         initial_state["separateDatabases"] = [databases.sentences for databases in declared_first]
-    kinds = missing_kinds(beginning, about)
     portable = beginning.with_portable_paths()
     changed = _change_documents(portable.changes)
     return {
         **({"changed": changed} if changed else {}),
-        "missing": f"{missing_kinds_caveat(beginning, kinds, len(kinds))} {export_hint(beginning, kinds)}"
-        if kinds
-        else "",
+        "missing": str(describe_missing_kinds(beginning, missing_kinds(beginning, about))),
         "gaps": [gap_document(gap, portable) for gap in portable.gaps],
         "beginning": initial_state,
         "notes": [note_document(note) for note in portable.notes],

@@ -1,7 +1,7 @@
 """One risk, with its cause and its fix. Headlines, screens, pages and pull requests all read this record."""
 
 from collections.abc import Collection, Hashable, Iterable, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from gxsim.analysis.base.fix_table import Fix
@@ -145,14 +145,6 @@ class Risk:
         stake = self.stake
         is_severe = stake.is_error or stake.is_permanent or stake.loses_data or stake.tier is Tier.MISSED
         return "bad" if is_severe else "warn"
-
-    @property
-    def summary(self) -> str:
-        """The title and the advice in one paragraph."""
-        advice = (
-            Sentence(entry.label, ": ", entry.text) for entry in replace(self.block, why="", breaks="").list_entries()
-        )
-        return join_sentences([self.title + ".", *advice])
 
     @property
     def block(self) -> Block:

@@ -7,12 +7,13 @@ from gxsim.kube.state.usage import UsageCoverage
 from gxsim.model.base.model_options import ADD_GROUP
 from gxsim.model.base.notes import UNKNOWN
 from gxsim.model.k8s.metrics import TAKE_USAGE
-from gxsim.report.text.formatting import listed
+from gxsim.report.text.formatting import listed, percent
 from gxsim.report.text.grid import Cell
 from gxsim.util.sentences import Sentence
 from gxsim.util.units import counted, human_bytes
 
 UNKNOWN_CELL = Cell(UNKNOWN, "quiet")
+NO_VALUE = Cell("–", "quiet")
 LACKS_VOLUMES = "the input lacks PVCs or PVs"
 AT_LEAST = "≥ "
 MAX_GROUPS = 6  # named in one sentence
@@ -28,6 +29,11 @@ def usage_note(coverage: UsageCoverage, others: str) -> str:
     if coverage.is_partial:
         return f"Usage is known for {coverage.known} of {counted(coverage.pods, 'pod')}; the others {others}."
     return ""
+
+
+def percent_cell(share_percent: float | None) -> Cell:
+    """Format a percentage, unless it is unknown."""
+    return NO_VALUE if share_percent is None else Cell(percent(share_percent))
 
 
 def disk_cell(size_bytes: int | None) -> Cell:

@@ -132,10 +132,6 @@ def _fault_rejected(impact: Impact) -> Wording:
     return Wording(effect, "the API server is unavailable", f"{NAMES} is {effect}")
 
 
-def _latency_unknown(impact: Impact) -> Wording:
-    return Wording("unknown", "requests are not simulated", "the effect on request latency is not simulated")
-
-
 def _in_other_runs(impact: Impact) -> Wording:
     other = impact.payload_as(effects.OtherRuns)
     effect, runs = OTHER_RUN_TEXTS.get(other.measure, "down"), f"{other.runs_above_zero} of {other.runs} runs"
@@ -160,10 +156,6 @@ def _loses_data(impact: Impact) -> Wording:
     loss = describe_workload_loss(recovery)
     clause = f"up to {loss} to {NAMES} are lost" if loses_recent_writes(recovery) else f"{loss} of {NAMES} is lost"
     return Wording(f"loses {loss}", "", clause)
-
-
-def _data_split(impact: Impact) -> Wording:
-    return Wording("data is split", clause=f"some replicas of {NAMES} lack the data")
 
 
 # ---- requests and connections -------------------------------------------------------------------------------------
@@ -404,7 +396,9 @@ WORDINGS: dict[Effect, Wording | Callable[[Impact], Wording]] = {
     # The scenario
     Effect.FAULT_NOT_RUN: _fault_not_run,
     Effect.FAULT_REJECTED: _fault_rejected,
-    Effect.LATENCY_UNKNOWN: _latency_unknown,
+    Effect.LATENCY_UNKNOWN: Wording(
+        "unknown", "requests are not simulated", "the effect on request latency is not simulated"
+    ),
     # Data
     Effect.DATA_LOST: _loses_data,
     Effect.COPY_LOST: _loses_data,
@@ -420,7 +414,7 @@ WORDINGS: dict[Effect, Wording | Callable[[Impact], Wording]] = {
         f"pods of {NAMES} restart without their data",
         summary=f"some failures separate {NAMES} from their hostPath",
     ),
-    Effect.DATA_SPLIT: _data_split,
+    Effect.DATA_SPLIT: Wording("data is split", clause=f"some replicas of {NAMES} lack the data"),
     # Requests
     Effect.SOME_REQUESTS_FAIL: _some_requests_fail,
     Effect.DELAYED: Wording("delayed", clause="requests are delayed", is_timed=True),

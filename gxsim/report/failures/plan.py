@@ -5,13 +5,11 @@ from collections.abc import Collection, Iterable, Iterator
 
 from gxsim.analysis.base.fix_table import Fix
 from gxsim.analysis.fit.placement.cost import summarise_cost
-from gxsim.analysis.fixes.remediation.changes import format_changes
 from gxsim.analysis.fixes.remediation.fixes import IMAGE_CONDITION, ZONE_CONDITION
 from gxsim.analysis.fixes.remediation.plan import (
     TOLERATION_CAVEAT,
     OwnerPlan,
     PatchPlan,
-    WorkloadFixes,
     split_minor_steps,
 )
 from gxsim.analysis.fixes.remediation.remedy import Remedy
@@ -37,11 +35,6 @@ def list_new_nodes(plan: PatchPlan) -> str:
     counts = Counter(fix.target.name for fix in plan.fixes if fix.kind == Remedy.ADD_NODE)
     groups = [f"{counted(count, 'node')} like {short_names.get(name, name)}" for name, count in counts.items()]
     return listed(groups, len(groups))
-
-
-def describe_step(step: WorkloadFixes) -> str:
-    """Word the fixes of *step*, without the name of its workload."""
-    return format_changes(step.changes)
 
 
 def select_risks(risks: Iterable[Risk], keys: Collection[str]) -> list[Risk]:

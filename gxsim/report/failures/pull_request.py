@@ -9,6 +9,7 @@ from gxsim.analysis.base.step_names import name_supply
 from gxsim.analysis.fixes.advice.patch_plan import WrittenFixes
 from gxsim.analysis.fixes.advice.plan_steps import NamedStep
 from gxsim.analysis.fixes.edits.at_source import SourceChange, WorkloadEdit
+from gxsim.analysis.fixes.remediation.changes import format_changes
 from gxsim.analysis.fixes.remediation.fixes import parse_fixes
 from gxsim.analysis.fixes.remediation.plan import OwnerPlan, PatchPlan, WorkloadFixes, split_by_owner
 from gxsim.model.base.object_ref import ObjectRef
@@ -27,7 +28,6 @@ from gxsim.report.failures.plan import (
     describe_owner,
     describe_priorities,
     describe_requests,
-    describe_step,
     list_new_nodes,
     name_owner,
     plan_caveats,
@@ -37,6 +37,7 @@ from gxsim.report.failures.setting_files import setting_files, summarise_setting
 from gxsim.report.failures.source import describe_place, source_caveats
 from gxsim.report.text.grid import Grid, Heading, row
 from gxsim.report.text.markdown import escape_markdown, table_markdown
+from gxsim.util.grouping import group_by
 from gxsim.util.output_record import PATCHES, SUMMARY
 from gxsim.util.units import counted
 
@@ -110,7 +111,7 @@ def _write_patch_sections(
         paired = [(unplanned.pop(_identify(step)), step) for step in owner.plan.steps if _identify(step) in unplanned]
         if paired or owner.plan.decisions:
             yield from _write_section(owner, paired, risks, planned)
-    for title, group in _group_unplanned(unplanned.values()).items():
+    for title, group in group_by(unplanned.values(), _name_section).items():
         yield from [f"### {escape_markdown(title)}", _tabulate([(edit, None) for edit in group])]
 
 
@@ -166,13 +167,9 @@ def _quote_risks(keys: Collection[str], risks: Sequence[Risk]) -> Iterator[str]:
         yield f"> **{escape_markdown(risk.title)}.** {escape_markdown(risk.why)}{breaks}"
 
 
-def _group_unplanned(edits: Iterable[WorkloadEdit]) -> dict[str, list[WorkloadEdit]]:
-    """Group the *edits* that belong to no step of a plan, such as new requests, by the title of their section."""
-    groups: dict[str, list[WorkloadEdit]] = {}
-    for edit in edits:
-        title = edit.release.ref.with_kind if edit.release else f"Namespace {edit.workload.namespace}"
-        groups.setdefault(title, []).append(edit)
-    return groups
+def _name_section(edit: WorkloadEdit) -> str:
+    """Return the title above an *edit* that belongs to no step of a plan, such as new requests."""
+    return edit.release.ref.with_kind if edit.release else f"Namespace {edit.workload.namespace}"
 
 
 def _tabulate(edits: Iterable[tuple[WorkloadEdit, WorkloadFixes | None]]) -> str:
@@ -185,8 +182,8 @@ def _tabulate(edits: Iterable[tuple[WorkloadEdit, WorkloadFixes | None]]) -> str
 
 def _describe_change(edit: WorkloadEdit, step: WorkloadFixes | None) -> str:
     if edit.lacks_source:
-        return describe_step(step) if step else "see its patch"
-    text = describe_step(step) if step else "see the diff"
+        return format_changes(step.changes) if step else "see its patch"
+    text = format_changes(step.changes) if step else "see the diff"
     return f"{text} (only partly, see above)" if edit.omissions else text
 
 

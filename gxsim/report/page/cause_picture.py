@@ -24,6 +24,7 @@ from gxsim.report.failures.dependants import choose_verbs, name_dependants, name
 from gxsim.report.page.namespaces import list_namespaces
 from gxsim.report.text.formatting import counted, duration
 from gxsim.simulation.dependencies.graph import ENTRY
+from gxsim.util.grouping import group_by
 
 FIRST_BOXES = 6  # so that what to do first is still on the first screen
 MAX_BOXES = 100  # bounds the size of the page
@@ -206,10 +207,7 @@ def _merge_alike(boxes: Iterable[Box]) -> list[Box]:
 
 
 def _group_by_source(boxes: Iterable[Box]) -> list[Branch]:
-    branches: dict[BranchStart, Branch] = {}
-    for box in boxes:
-        branches.setdefault(box.source, Branch(box.source, [])).boxes.append(box)
-    return list(branches.values())
+    return [Branch(source, group) for source, group in group_by(boxes, lambda box: box.source).items()]
 
 
 def _count_causes(boxes: Iterable[Box]) -> int:

@@ -11,6 +11,7 @@ from gxsim.model.base.table import Table
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.users import Population
 from gxsim.report.common.answer import verdict_tone
+from gxsim.report.common.unknown import NO_VALUE, UNKNOWN_CELL, percent_cell
 from gxsim.report.text.formatting import latency, listed, percent
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, heading, row
 from gxsim.report.text.table_drawing import DrawnColumn, draw_table
@@ -28,9 +29,7 @@ from gxsim.traffic.results.tables import (
     WaterfallRow,
 )
 
-NO_VALUE = Cell("–", "quiet")
 TOO_FEW = Cell("too few", "quiet")
-UNKNOWN = Cell("unknown", "quiet")
 UNBOUNDED = Cell("unbounded", "bad")
 MAIN_QUANTILES = ("p50", "p99")
 GOOD_PERCENT = 99.0  # success rate shown in green; not a verdict
@@ -141,7 +140,7 @@ def quantile_cell(phase: PathRow, name: str, *, with_interval: bool = False) -> 
     if phase.is_endless(name):
         return UNBOUNDED
     if phase.mean_s is None:
-        return UNKNOWN
+        return UNKNOWN_CELL
     value_s, low_s, high_s = phase.get_quantile_s(name)
     if (
         with_interval
@@ -158,10 +157,6 @@ def _latency(seconds: float | None) -> Cell:
     if seconds is None:
         return TOO_FEW
     return Cell(latency(seconds if seconds >= 1e-6 else 0.0))
-
-
-def _percent(value: float | None) -> Cell:
-    return NO_VALUE if value is None else Cell(percent(value))
 
 
 def _latency_grid(table: Table[PathRow]) -> Grid:
@@ -184,9 +179,9 @@ def _waterfall_grid(table: Table[WaterfallRow], *, has_network: bool) -> Grid:
         "Mean latency by step, before any fault",
         "path",
         "step",
-        ("travel_s", lambda step: _latency(step.travel_s) if has_network else UNKNOWN),
-        ("wait_s", lambda step: UNKNOWN if step.wait_s is None else _latency(step.wait_s)),
-        ("service_s", lambda step: UNKNOWN if step.service_s is None else _latency(step.service_s)),
+        ("travel_s", lambda step: _latency(step.travel_s) if has_network else UNKNOWN_CELL),
+        ("wait_s", lambda step: UNKNOWN_CELL if step.wait_s is None else _latency(step.wait_s)),
+        ("service_s", lambda step: UNKNOWN_CELL if step.service_s is None else _latency(step.service_s)),
     )
 
 
@@ -206,8 +201,8 @@ def _stations_grid(table: Table[StationRow]) -> Grid:
         "phase",
         (Heading("Pods x servers", numeric=True, min_terminal_width=120), format_servers),
         ("visits_per_second", lambda step: format_rate(step.visits_per_second)),
-        ("utilisation_percent", lambda step: _percent(step.utilisation_percent)),
-        ("busiest_percent", lambda step: _percent(step.busiest_percent)),
+        ("utilisation_percent", lambda step: percent_cell(step.utilisation_percent)),
+        ("busiest_percent", lambda step: percent_cell(step.busiest_percent)),
         ("wait_s", lambda step: NO_VALUE if step.wait_s is None else _latency(step.wait_s)),
         ("unserved_per_second", format_unserved),
     )
@@ -222,9 +217,9 @@ def _nodes_grid(table: Table[NodeTrafficRow]) -> Grid:
         ("visits_per_second", lambda node: format_rate(node.visits_per_second)),
         (
             "busy_cores",
-            lambda node: UNKNOWN if node.busy_cores is None else f"{node.busy_cores:.2f} of {node.cores:.0f}",
+            lambda node: UNKNOWN_CELL if node.busy_cores is None else f"{node.busy_cores:.2f} of {node.cores:.0f}",
         ),
-        ("documented_percent", lambda node: _percent(node.documented_percent)),
+        ("documented_percent", lambda node: percent_cell(node.documented_percent)),
         legend="Assumes that all service time is CPU time.",
     )
 
@@ -239,7 +234,7 @@ def capacity_grid(table: Table[SaturationRow], populations: Sequence[Population]
         ("saturation_rate", lambda step: _capacity(step, step.saturation_rate)),
         ("later_rate", lambda step: _capacity(step, step.later_rate)),
         ("rate_without_cache", lambda step: _capacity(step, step.rate_without_cache)),
-        ("peak_percent", lambda step: _percent(step.peak_percent)),
+        ("peak_percent", lambda step: percent_cell(step.peak_percent)),
         ("rate_without_it", lambda step: _capacity(step, step.rate_without_it)),
         ("worst_node", lambda step: step.worst_node or NO_VALUE),
         legend="Rates are the total requests, over all paths, that saturate the busiest pod. N-1 assumes no failover.",

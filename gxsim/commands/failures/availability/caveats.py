@@ -71,14 +71,11 @@ UNSUPPORTED_ROUTE_KINDS = frozenset("VirtualService IngressRoute Route HTTPProxy
 
 def find_ingress_caveats(subjects: SubjectSelection) -> Iterator[Caveat]:
     """Yield the caveats about the entry points through which users reach the product."""
-    for check in (
-        _check_blocked_ingress,
-        _check_ingress_controllers,
-        _check_ingress_annotations,
-        _check_external_ips,
-        _check_partial_ports,
-    ):
-        yield from check(subjects)
+    yield from _check_blocked_ingress(subjects)
+    yield from _check_ingress_controllers(subjects)
+    yield from _check_ingress_annotations(subjects)
+    yield from _check_external_ips(subjects)
+    yield from _check_partial_ports(subjects)
 
 
 def _check_blocked_ingress(subjects: SubjectSelection) -> Iterator[Caveat]:
@@ -231,20 +228,17 @@ def list_assumptions(single_failures: SingleFailures) -> Iterator[tuple[str, str
 
 def find_caveats(single_failures: SingleFailures) -> Iterator[Caveat]:
     """Yield the reasons why this cluster may be down for longer than the analysis counts."""
-    for check in (
-        _check_recovery,
-        _check_baseline,
-        _check_probes,
-        _check_routing,
-        _check_external_dependencies,
-        _check_replication,
-        _check_capacity,
-        _check_restores,
-        _check_node_local_data,
-        _check_volume_replicas,
-        _check_colocation,
-    ):
-        yield from check(single_failures)
+    yield from _check_recovery(single_failures)
+    yield from _check_baseline(single_failures)
+    yield from _check_probes(single_failures)
+    yield from _check_routing(single_failures)
+    yield from _check_external_dependencies(single_failures)
+    yield from _check_replication(single_failures)
+    yield from _check_capacity(single_failures)
+    yield from _check_restores(single_failures)
+    yield from _check_node_local_data(single_failures)
+    yield from _check_volume_replicas(single_failures)
+    yield from _check_colocation(single_failures)
 
 
 def _share_down(failure: PartFailure) -> float:

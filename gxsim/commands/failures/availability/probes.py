@@ -15,6 +15,7 @@ from gxsim.commands.failures.availability.fault_tree.system import FALSE
 from gxsim.commands.failures.availability.recoveries import ObservedRecovery
 from gxsim.commands.failures.availability.timers import ClusterTimers
 from gxsim.simulation.dependencies.graph import Dependency, Vertex
+from gxsim.util.grouping import group_by
 
 MIN_CONFIRMING_FRACTION = 0.9  # a run confirms the graph if it shows this fraction of the predicted downtime; chosen
 PROBE_JITTER_S = 15.0  # run-to-run variation from probe timing; chosen
@@ -67,9 +68,8 @@ class ProbeEffects:
         simulated failure took *workload* down for less time than predicted, so that only the observed downtime counts
         for it. All parts that *gate* depends on are also recorded in ``parts``.
         """
-        events_by_part, refuted = defaultdict[int, list[int]](list), set[int]()
-        for event, effect in self.events.below(gate).items():
-            events_by_part[effect.part].append(event)
+        effects, refuted = self.events.below(gate), set[int]()
+        events_by_part = group_by(effects, lambda event: effects[event].part)
         self.parts[workload].update(events_by_part)
         for part, events in events_by_part.items():
             repair_s, gaps = self.failures[part].duration_s, self.recoveries[part].vertices.get(workload, ())

@@ -44,8 +44,6 @@ class ImmediateImpact(CommandResult):
 
     targets: tuple[ObjectTarget, ...]
     impacts: tuple[Impact, ...]
-    down: tuple[str, ...]
-    at_risk: tuple[str, ...]
     services: Table[ServiceAfterLossRow]
     failing_objects: Table[FailingRow]
     impact_rows: Table[ImpactSummaryRow]
@@ -111,8 +109,6 @@ def find_immediate_impact(case: Case, names: Sequence[str], namespace: str = "")
         targets=targets,
         impacts=impacts,
         impact_rows=impacts_table(impacts),
-        down=tuple(dict.fromkeys(outage.name for outage in outages if outage.is_certain)),
-        at_risk=tuple(dict.fromkeys(outage.name for outage in outages if not outage.is_certain)),
         services=_services_table(health, namespace),
         failing_objects=_failing_table(health, outages),
         beginning=_summarise_without_scheduling(start),

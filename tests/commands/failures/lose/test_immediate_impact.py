@@ -9,6 +9,7 @@ from typer.testing import CliRunner
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.cli import app
+from gxsim.simulation.dependencies.propagation import FAILS, STATES
 from tests.support import builders as b
 
 NODES = b.snapshot(*(b.node(name, labels={"pool": "apps"}) for name in "abcd"))
@@ -39,8 +40,9 @@ def path(tmp_path: Path) -> Path:
 def test_outages_match_the_full_simulation(path: Path, targets: str) -> None:
     full = gxsim.lose(b.write_list(path.with_name("full.json"), NODES + OBJECTS), targets.split(), advise=False)
     impact = gxsim.lose(path, targets.split())
-    assert set(impact.down) == {outage.name for outage in full.outages}
-    assert set(impact.at_risk) == set(full.failing_objects.columns["object"]) - set(impact.down)
+    down = {outage.name for outage in full.outages}
+    assert {row.object for row in impact.failing_objects.records() if row.state == STATES[FAILS]} == down
+    assert set(impact.failing_objects.columns["object"]) == down | set(full.failing_objects.columns["object"])
     assert impact.services.columns["fewest_answering"] == full.services.columns["fewest_answering"]
     assert impact.verdict == (Verdict.OUTAGE if full.is_outage else Verdict.UNKNOWN)
 
@@ -56,7 +58,8 @@ def test_durations_are_unknown(path: Path) -> None:
 
 
 def test_a_namespace_limits_the_answer(path: Path) -> None:
-    assert [gxsim.lose(path, "c", namespace=name).down for name in ("shop", "jobs")] == [(), ("jobs/worker",)]
+    tables = [gxsim.lose(path, "c", namespace=name).failing_objects for name in ("shop", "jobs")]
+    assert [table.columns["object"] for table in tables] == [[], ["jobs/worker"]]
 
 
 @pytest.mark.slow_variations

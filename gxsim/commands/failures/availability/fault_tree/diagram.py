@@ -122,10 +122,9 @@ def build_diagrams(system: FaultTree, roots: Sequence[int], max_nodes: int) -> d
 def _group_by_depth(formula: Formula, roots: Sequence[int]) -> list[list[int]]:
     """Group the distinct *roots*, so that each depends only on those of earlier groups."""
     depths: dict[int, int] = {}
-    groups = defaultdict[int, list[int]](list)
     for root in sorted(set(roots)):
         depths[root] = 1 + max((depths.get(gate, 0) for gate in formula.below([root])), default=0)
-        groups[depths[root]].append(root)
+    groups = group_by(depths, depths.__getitem__)
     return [groups[depth] for depth in sorted(groups)]
 
 

@@ -3,11 +3,10 @@
 from collections.abc import Callable, Iterable
 
 from gxsim.analysis.questions.scenario.result import Result
-from gxsim.report.text.formatting import duration, percent, time_of_day
+from gxsim.report.common.unknown import NO_VALUE
+from gxsim.report.text.formatting import duration, time_of_day
 from gxsim.report.text.grid import Cell, Heading
 from gxsim.report.text.table_drawing import DrawnColumn
-
-NO_VALUE = Cell("–", "quiet")
 
 
 def time_cell(time_s: float | None, result: Result) -> str | Cell:
@@ -26,8 +25,3 @@ def time_column[R](
 def duration_cell(duration_s: float) -> str | Cell:
     """Format a duration, unless it is 0."""
     return duration(duration_s) if duration_s else NO_VALUE
-
-
-def percent_cell(share_percent: float | None) -> str | Cell:
-    """Format a percentage, unless it is unknown."""
-    return NO_VALUE if share_percent is None else percent(share_percent)

@@ -8,7 +8,7 @@ from msgspec import structs
 
 from gxsim.analysis.questions.scenario.result import Result
 from gxsim.commands.failures.quorum.report.tables import groups_grid
-from gxsim.commands.failures.run.report.cells import NO_VALUE, time_cell, time_column
+from gxsim.commands.failures.run.report.cells import time_cell, time_column
 from gxsim.commands.failures.run.report.expectations import expectations_grid
 from gxsim.commands.failures.run.report.node_grids import node_grids
 from gxsim.commands.failures.run.report.storage_grids import storage_grids
@@ -18,6 +18,7 @@ from gxsim.report.common.advice import recovery_grids
 from gxsim.report.common.faults import describe_fault
 from gxsim.report.common.ranges import grid_of_ranges, of_first_run, uptime_grid
 from gxsim.report.common.recorded import recorded_grid
+from gxsim.report.common.unknown import NO_VALUE
 from gxsim.report.sections.connections import connections_grid
 from gxsim.report.sections.node_pools import find_pool_tables, pool_grids
 from gxsim.report.sections.refused_connections import refusals_grid

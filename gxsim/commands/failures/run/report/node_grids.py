@@ -5,10 +5,18 @@ from typing import NamedTuple
 
 from gxsim.analysis.questions.scenario.failure_headroom import HEADROOM, FailureHeadroomRow
 from gxsim.analysis.questions.scenario.result import Result
-from gxsim.commands.failures.run.report.cells import NO_VALUE, percent_cell, time_cell, time_column
+from gxsim.commands.failures.run.report.cells import time_cell, time_column
 from gxsim.kube.state import READY
 from gxsim.model.base.table import Table
-from gxsim.report.common.unknown import AT_LEAST, UNKNOWN_CELL, disk_cell, groups_note, usage_note
+from gxsim.report.common.unknown import (
+    AT_LEAST,
+    NO_VALUE,
+    UNKNOWN_CELL,
+    disk_cell,
+    groups_note,
+    percent_cell,
+    usage_note,
+)
 from gxsim.report.text.formatting import duration, time_of_day
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, row
 from gxsim.report.text.table_drawing import draw_table

@@ -6,7 +6,8 @@ from collections.abc import Iterator, Mapping
 from msgspec import structs
 
 from gxsim.analysis.questions.scenario.result import Result
-from gxsim.commands.failures.run.report.cells import NO_VALUE, duration_cell, time_cell, time_column
+from gxsim.commands.failures.run.report.cells import duration_cell, time_cell, time_column
+from gxsim.report.common.unknown import NO_VALUE
 from gxsim.report.text.formatting import duration, listed
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, headings, row
 from gxsim.report.text.table_drawing import draw_table

@@ -14,7 +14,6 @@ from gxsim.analysis.failures.outage.effects import Effect
 from gxsim.analysis.failures.targets.applications import ALL_USERS, DNS_APPLICATION, Application, ApplicationKind
 from gxsim.analysis.failures.targets.assessment import ApplicationOutcome, Assessment
 from gxsim.analysis.failures.targets.judge import Judgement, Status
-from gxsim.analysis.failures.targets.root_causes import JudgedFailure
 from gxsim.analysis.failures.targets.stakes import rank_applications
 from gxsim.model.spec.suite import UNAVAILABLE, Disruption
 from gxsim.report.charts.bar_rows import Key
@@ -27,6 +26,7 @@ from gxsim.report.failures.impacts import TITLES
 from gxsim.report.text.formatting import approximate_duration, listed
 from gxsim.report.text.printable import printable_line
 from gxsim.simulation.dependencies.graph import CHANNEL, DNS, ENTRY
+from gxsim.util.grouping import group_by
 from gxsim.util.units import counted, human_duration
 
 KEYS = {
@@ -99,9 +99,7 @@ def draw_downtimes(assessment: Assessment, canvas: Canvas) -> None:
 
 def _list_columns(assessment: Assessment, applications: Sequence[Application]) -> list[_FailureColumn]:
     """Return each failure with its outcomes for *applications*. One failure may have been judged in several parts."""
-    parts = defaultdict[tuple[str, Disruption | None], list[JudgedFailure]](list)
-    for failure in assessment.failures:
-        parts[failure.name, failure.kind].append(failure)
+    parts = group_by(assessment.failures, lambda failure: (failure.name, failure.kind))
     columns, wanted = [], set(applications)
     for (name, kind), failures in parts.items():
         alone = replace(assessment, failures=tuple(failures))

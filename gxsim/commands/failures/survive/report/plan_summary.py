@@ -5,6 +5,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from gxsim.analysis.fixes.advice.whole_plan import WholePlan
+from gxsim.analysis.fixes.remediation.changes import format_changes
 from gxsim.analysis.fixes.remediation.plan import PatchPlan
 from gxsim.report.common.answer import Answer, Detail, Essential
 from gxsim.report.common.block import Foot, NextStep
@@ -22,7 +23,6 @@ from gxsim.report.failures.plan import (
     describe_nodes,
     describe_optional_replicas,
     describe_patches,
-    describe_step,
     list_new_nodes,
     plan_caveats,
 )
@@ -101,7 +101,7 @@ def _patch_grid(plan: PatchPlan) -> Grid:
     rows = tuple(
         row(
             step.target.key,
-            describe_step(step),
+            format_changes(step.changes),
             ", ".join(patch.kind for patch in step.patches),
             listed(step.helps, 3),
         )

@@ -1,7 +1,7 @@
 """The table of all root causes, settled ones too. ``survive`` shows it with ``-v``, or if none is open."""
 
 import math
-from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from gxsim.analysis.base.verdict import Verdict
@@ -25,6 +25,7 @@ from gxsim.report.failures.dependants import describe_dependants
 from gxsim.report.failures.luck import describe_downtime
 from gxsim.report.text.formatting import counted, listed
 from gxsim.report.text.grid import Cell, Grid, RowNote, Tone, row
+from gxsim.util.grouping import group_by
 
 MAX_ACCEPTED_NAMES = 4
 MAX_LUCKY_NAMES = 3
@@ -53,12 +54,9 @@ def root_causes_grid(
     Accepted risks are left to ``-v`` if the answer *is_ok*.
     So is a cause within the target of an application that has a worse outcome, which is shown in its place.
     """
-    by_key: dict[Hashable, list[RootCause]] = {}
-    for cause in _rank_objects(assessment):
-        by_key.setdefault(cause.key, []).append(cause)
     doubts = dict(_list_doubts(assessment, has_owners=owners is not None))
     rows = []
-    for causes in by_key.values():
+    for causes in _group_by_object(assessment):
         cause_row = _build_row(assessment, causes, owners, in_full=not may_merge)
         if cause_row.is_open or cause_row.status is Status.ACCEPTED or causes[0].application not in doubts:
             rows.append(cause_row)
@@ -88,13 +86,11 @@ def root_causes_grid(
     )
 
 
-def _rank_objects(assessment: Assessment) -> list[RootCause]:
-    """Sort the root causes by the stake of their object's worst failure. Those of one object keep their order."""
-    worst: dict[Hashable, RootCause] = {}
-    for cause in assessment.root_causes:
-        worst.setdefault(cause.key, cause)
-    positions = {cause.key: position for position, cause in enumerate(rank_causes(assessment.judge, worst.values()))}
-    return sorted(assessment.root_causes, key=lambda cause: positions[cause.key])
+def _group_by_object(assessment: Assessment) -> list[list[RootCause]]:
+    """Return the root causes of each object in their given order. The worst failure of an object decides its rank."""
+    groups = group_by(assessment.root_causes, lambda cause: cause.key)
+    worst = [causes[0] for causes in groups.values()]
+    return [groups[cause.key] for cause in rank_causes(assessment.judge, worst)]
 
 
 def summarise_accepted_risks(assessment: Assessment) -> str:

@@ -14,6 +14,7 @@ from gxsim.loader.files.file_names import portable_note
 from gxsim.model.base.notes import LEFT_OUT, NoGap, Note
 from gxsim.report.charts.time_axis import CLOSE_S, STEPS_S, all_marks
 from gxsim.report.text.formatting import duration, listed
+from gxsim.util.grouping import group_by
 lazy from gxsim.analysis.questions.scenario.dashboards import PanelData, evaluate_dashboards
 lazy from gxsim.commands.failures.run.report.page.panel_pictures import panel_picture
 lazy from gxsim.monitoring.diagnosis.panels import Dashboard
@@ -128,11 +129,9 @@ def _times_s(result: Result) -> tuple[NDArray[np.float64], str]:
 
 def _missing(dashboard: Dashboard, graphs: Sequence[PanelData]) -> Iterator[str]:
     """Yield a sentence per reason why panels are not shown."""
-    titles = dict[tuple[str, str], list[str]]()
-    for graph in graphs:
-        if graph.why_not:
-            titles.setdefault((graph.why_not, graph.panel.needs), []).append(graph.panel.title)
-    for (why_not, needs), panels in titles.items():
+    hidden = (graph for graph in graphs if graph.why_not)
+    for (why_not, needs), group in group_by(hidden, lambda graph: (graph.why_not, graph.panel.needs)).items():
+        panels = [graph.panel.title for graph in group]
         requirement = f" This needs {needs}." if needs else ""
         yield f"Not shown because {why_not}: {listed(panels, len(panels))}.{requirement}"
     if dashboard.not_simulated:

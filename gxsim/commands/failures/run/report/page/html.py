@@ -16,7 +16,7 @@ from gxsim.analysis.questions.scenario.result import Result
 from gxsim.commands.failures.lose.report.screen import lose_answer
 from gxsim.commands.failures.lose.result import LossAnswer
 from gxsim.commands.failures.quorum.report import tables as quorum
-from gxsim.commands.failures.run.report.cells import NO_VALUE, duration_cell, time_cell, time_column
+from gxsim.commands.failures.run.report.cells import duration_cell, time_cell, time_column
 from gxsim.commands.failures.run.report.expectations import describe_expectations
 from gxsim.commands.failures.run.report.node_grids import is_down_from_start
 from gxsim.commands.failures.run.report.page.dashboards import dashboard_section
@@ -35,7 +35,7 @@ from gxsim.report.common.gaps import explain_gaps
 from gxsim.report.common.outline import build_outline
 from gxsim.report.common.ranges import of_first_run
 from gxsim.report.common.recorded import recorded_lines
-from gxsim.report.common.unknown import UNKNOWN_CELL, why_data_is_unknown
+from gxsim.report.common.unknown import NO_VALUE, UNKNOWN_CELL, why_data_is_unknown
 from gxsim.report.page.cause_picture import draw_causes
 from gxsim.report.page.page_blocks import ListedBlock, list_first_steps
 from gxsim.report.page.templating import Tile, page_context, render_page
