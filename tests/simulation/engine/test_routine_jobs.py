@@ -16,7 +16,7 @@ from gxsim.analysis.failures.outage.failure_sweep import FailureSweep, build_fau
 from gxsim.analysis.failures.outage.impact import impacts_table
 from gxsim.analysis.inputs.case import resolve_case
 from gxsim.analysis.questions.drain import upgrade as upgrade_command
-from gxsim.analysis.questions.drain.upgrade_run import rerun_upgrade
+from gxsim.analysis.questions.drain.upgrade_run import UpgradeMethod, rerun_upgrade
 from gxsim.kube.controllers.common.informer import WorkQueue
 from gxsim.kube.state.workloads import Jobs
 from gxsim.simulation.engine.routine_jobs import KnownPodGroups
@@ -56,7 +56,7 @@ def fail(start: SimulationStart) -> CompletedRun:
 
 
 def upgrade(start: SimulationStart) -> CompletedRun:
-    return rerun_upgrade(start, surge=0, away_s=400, timeout_s=600, policies={})
+    return rerun_upgrade(UpgradeMethod(away_s=400, timeout_s=600), start)
 
 
 def count(run: CompletedRun) -> int:
@@ -206,7 +206,7 @@ def retrying(cron: Object, **job_spec: Any) -> Object:
 def test_only_jobs_that_survive_an_eviction_are_left_out(job_spec, run, is_omitted, tmp_path):
     objects = [retrying(cron_job("x", "*/10 * * * *"), **job_spec)]
     start = start_with(tmp_path, objects, podTimings=[{"run": run, "source": "chosen"}])
-    upgraded = rerun_upgrade(start, surge=0, away_s=400, timeout_s=600, policies={}, routine_jobs_until_s=0.0)
+    upgraded = rerun_upgrade(UpgradeMethod(away_s=400, timeout_s=600, routine_jobs_until_s=0.0), start)
     assert bool(upgraded.state.records.read(Jobs).omitted) == is_omitted
 
 

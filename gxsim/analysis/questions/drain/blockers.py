@@ -48,7 +48,7 @@ from gxsim.kube.scheduler.plugins.node_unschedulable import CORDON
 from gxsim.kube.state import ClusterState, pod_top_owners, pod_workload_key, pod_workload_kind
 from gxsim.kube.state.operators import returns_with_node
 from gxsim.kube.state.ownership import describe_unsimulated_owner, pod_workload
-from gxsim.kube.state.selection import service_pod_mask
+from gxsim.kube.state.selection import pods_on_nodes, service_pod_mask
 from gxsim.loader.case import Case
 from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.k8s.fit_error import FitError
@@ -236,6 +236,26 @@ def build_terminating_obstacle(state: ClusterState, pod: int) -> Obstacle:
     )
 
 
+def find_side_effects(
+    start: SimulationStart,
+    order: Sequence[int],
+    run: CompletedRun,
+    pods: Table[EvictionRow],
+    uncordoned: CompletedRun | None = None,
+) -> Iterator[Obstacle]:
+    """Yield the harm that draining the nodes *order* does in *run*, except blockers, Pending pods and lost quorums.
+
+    *pods* is its eviction table, and *uncordoned* the same run continued past ``kubectl uncordon``.
+    """
+    first_node = start.state.nodes[order[0]].name
+    yield from find_webhook_outages(start.state, order, run)
+    yield from find_lost_voters(uncordoned or run, first_node)
+    yield from find_returning_pods(run.state, pods)
+    yield from find_preempted_pods(first_node, run)
+    yield from find_job_failures(pods)
+    yield from find_out_of_memory_pods(start, first_node, run)
+
+
 def find_quorum_losses(
     state: ClusterState, order: Sequence[int], run: CompletedRun, health: Health
 ) -> Iterator[Obstacle]:
@@ -350,10 +370,9 @@ def predict_obstacles(start: SimulationStart, node: int, drained_nodes: tuple[in
     state = start.state
     rescheduled = FitChecker(state, start.case.profile, NodeDisruption.DRAIN).reschedule(drained_nodes)
     errors = {rescheduled.state.pod_key(decision.pod): decision.fit_error for decision in rescheduled.pending}
-    pods = np.flatnonzero(state.pod_active & (state.pod_node == node)).tolist()
     return [
         obstacle
-        for pod in pods
+        for pod in pods_on_nodes(state, [node])
         for obstacle in find_pod_obstacles(state, pod, drained_nodes, errors.get(state.pod_key(pod)))
     ]
 
@@ -470,7 +489,7 @@ def find_blocked_evictions(state: ClusterState, order: Sequence[int], run: Compl
     """Return the pods whose eviction a PDB blocked during *run*. *order* holds the indices of the drained nodes."""
     messages = {event.name: event.message for event in run.timeline.events if event.reason == "EvictionRefused"}
     evicted, blocked = find_evicted_pods(run), []
-    for pod in np.flatnonzero(state.pod_active & np.isin(state.pod_node, order)).tolist():
+    for pod in pods_on_nodes(state, order):
         key, node = state.pod_key(pod), state.nodes[state.pod_node[pod]].name
         if key in messages and pod in evicted:
             blocked.append(Obstacle(node, key, "budget", messages[key], WAITS_FOR_PDB))

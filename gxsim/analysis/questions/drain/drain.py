@@ -39,6 +39,8 @@ from gxsim.analysis.questions.drain.blockers import (
     find_blocked_evictions,
     find_control_plane_blockers,
     find_lost_file_obstacles,
+    find_quorum_losses,
+    find_side_effects,
     find_terminating_pods,
     find_unpredicted_pods,
     find_unrecovered_pods,
@@ -55,7 +57,6 @@ from gxsim.analysis.questions.drain.drain_plan import (
 )
 from gxsim.analysis.questions.drain.drain_run import (
     DrainSequence,
-    find_side_effects,
     rerun_drains,
     simulate_drains,
     simulate_fixed_duration_s,
@@ -358,7 +359,8 @@ def _examine_drains(
         *blocked_evictions,
         *find_control_plane_blockers(drains.timed_out_s(order, timeout_s), health),
         *find_terminating_pods(state, drains.timed_out_s(order, timeout_s), drains.run),
-        *find_side_effects(start, order, drains.run, health, pods, uncordoned),
+        *find_quorum_losses(state, order, drains.run, health),
+        *find_side_effects(start, order, drains.run, pods, uncordoned),
     ]
     obstacles = with_pool_causes(obstacles, state, order, drains.run.state)
     obstacles = with_scheduling_fixes(obstacles, start, [order], drains.run.state)

@@ -1,7 +1,7 @@
 """Simulate ``kubectl drain`` on a sequence of nodes, record when each drain starts and ends, and find blocked ones."""
 
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from functools import partial
 from typing import NamedTuple
 
@@ -20,20 +20,11 @@ from gxsim.analysis.questions.drain.blockers import (
     Obstacle,
     find_blocked_evictions,
     find_control_plane_blockers,
-    find_job_failures,
-    find_lost_voters,
-    find_out_of_memory_pods,
-    find_preempted_pods,
-    find_quorum_losses,
-    find_returning_pods,
     find_terminating_pods,
-    find_webhook_outages,
 )
-from gxsim.analysis.questions.drain.evictions import EvictionRow
 from gxsim.errors import ScenarioError
 from gxsim.kube.controllers.disruption.pdb import pdbs_for_pod, pdbs_with_current_status
 from gxsim.kube.state import PENDING, ClusterState, pod_workload_kind
-from gxsim.model.base.table import Table
 from gxsim.model.spec.fault import Fault, FaultSelector
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.upgrade import TIMEOUT_S
@@ -69,28 +60,6 @@ def find_drain_blockers(start: SimulationStart, nodes: Sequence[int]) -> list[Ob
         *find_control_plane_blockers(timed_out_s, Health(drains.run.timeline, start.case.model)),
         *find_terminating_pods(start.state, timed_out_s, drains.run),
     ]
-
-
-def find_side_effects(
-    start: SimulationStart,
-    order: Sequence[int],
-    run: CompletedRun,
-    health: Health,
-    pods: Table[EvictionRow],
-    uncordoned: CompletedRun | None = None,
-) -> Iterator[Obstacle]:
-    """Yield the harm that draining the nodes *order* does in *run*, apart from blocked evictions and Pending pods.
-
-    *pods* is its eviction table, and *uncordoned* the same run continued past ``kubectl uncordon``.
-    """
-    state, first_node = start.state, start.state.nodes[order[0]].name
-    yield from find_quorum_losses(state, order, run, health)
-    yield from find_webhook_outages(state, order, run)
-    yield from find_lost_voters(uncordoned or run, first_node)
-    yield from find_returning_pods(run.state, pods)
-    yield from find_preempted_pods(first_node, run)
-    yield from find_job_failures(pods)
-    yield from find_out_of_memory_pods(start, first_node, run)
 
 
 def rerun_drains(order: Sequence[int], timeout_s: float, start: SimulationStart) -> CompletedRun:

@@ -6,11 +6,10 @@ from msgspec import structs
 
 from gxsim.analysis.failures.outage.impact import Impact
 from gxsim.analysis.fixes.remediation.proposal import Proposal
+from gxsim.analysis.fixes.remediation.usable_nodes import find_usable_nodes
 from gxsim.analysis.questions.drain.blockers import WITHOUT_NODE, Obstacle
-from gxsim.kube.controllers.admission.node_name import selects_node
 from gxsim.kube.state import ClusterState
-from gxsim.loader.node_pools.membership import Pool, find_common_taints, find_pools
-from gxsim.model.k8s.pod import PodTemplate
+from gxsim.loader.node_pools.membership import Pool, find_pools
 from gxsim.simulation.reasons import Reason, ReasonCode
 
 ONE_AT_A_TIME = (
@@ -43,7 +42,7 @@ def with_pool_causes(
     explained = []
     for obstacle in obstacles:
         if obstacle.cause in WITHOUT_NODE and not obstacle.remedy and obstacle.pod in rows:
-            usable = _find_usable_nodes(state, final_state.template_of(rows[obstacle.pod]))
+            usable = find_usable_nodes(state, final_state.template_of(rows[obstacle.pod]))
             # A pod that may use only one node would wait for it in an upgrade too.
             if pool := next((pool for pool in pools if len(usable) > 1 and usable.issubset(pool.nodes)), None):
                 why = Reason(ReasonCode.POOL_DRAINED, pool.name)
@@ -61,14 +60,3 @@ def propose_for_drained_pool(impact: Impact) -> Proposal | None:
 
 def _propose_upgrade(pool: str) -> Proposal:
     return Proposal.from_text(ONE_AT_A_TIME.format(pool=pool))
-
-
-def _find_usable_nodes(state: ClusterState, template: PodTemplate) -> set[int]:
-    """Return the rows of the nodes whose labels and permanent taints admit *template*."""
-    usable = set()
-    for row, node in enumerate(state.nodes):
-        taints = find_common_taints([node])
-        is_tolerated = all(any(toleration.tolerates(taint) for toleration in template.tolerations) for taint in taints)
-        if is_tolerated and selects_node(template, node):
-            usable.add(row)
-    return usable

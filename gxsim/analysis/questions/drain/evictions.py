@@ -16,6 +16,7 @@ from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.simulation.reasons import Cause
 from gxsim.simulation.results.jobs import job_ends
 from gxsim.simulation.results.pods import PODS, PodFateRow, ReplacementMatcher
+from gxsim.util.grouping import group_by
 from gxsim.util.kernels.intervals import at
 
 
@@ -147,9 +148,7 @@ def index_pod_outcomes(run: CompletedRun, begin_s: float) -> dict[tuple[str, flo
 def find_evicted_pods(run: CompletedRun) -> dict[int, float]:
     """Return the eviction time of each evicted pod, by pod index. Pods that had already finished are excluded."""
     state, timeline, evicted_s = run.state, run.timeline, dict[int, float]()
-    rows: dict[str, list[int]] = {}
-    for pod in np.flatnonzero(state.pod_node != PENDING).tolist():
-        rows.setdefault(state.pod_key(pod), []).append(pod)
+    rows = group_by(np.flatnonzero(state.pod_node != PENDING).tolist(), state.pod_key)
     for event in timeline.events:
         if event.reason == "EvictionByEvictionAPI":
             pod = max(pod for pod in rows[event.name] if state.pod_created_s[pod] <= event.time_s)

@@ -25,9 +25,11 @@ from gxsim.analysis.questions.drain.blockers import (
     find_blocked_evictions,
     find_lost_file_obstacles,
     find_pod_obstacles,
+    find_quorum_losses,
+    find_side_effects,
     observe_drain_run,
 )
-from gxsim.analysis.questions.drain.drain_run import find_drain_blockers, find_side_effects
+from gxsim.analysis.questions.drain.drain_run import find_drain_blockers
 from gxsim.analysis.questions.drain.evictions import build_eviction_table
 from gxsim.kube.kubelet.node_local_data import required_paths
 from gxsim.kube.node_pools.disruption import pods_to_move
@@ -116,7 +118,8 @@ def _is_uneventful(removal: NodeRemoval) -> bool:
     if any(pod.until for pod in pods.records()):
         return False
     observed = observe_drain_run(start, run, tables.health, pods_on_nodes(state, order))
-    obstacles = [*find_lost_file_obstacles(observed), *find_side_effects(start, order, run, tables.health, pods)]
+    obstacles = [*find_lost_file_obstacles(observed), *find_quorum_losses(state, order, run, tables.health)]
+    obstacles += find_side_effects(start, order, run, pods)
     obstacles += find_blocked_evictions(state, order, run, start.case)
     for pod in _find_displaced_pods(state, removal.names):
         obstacles += find_pod_obstacles(state, pod, order, None)
@@ -234,5 +237,5 @@ def describe_removal_caveats(state: ClusterState, names: Collection[str]) -> Ite
 
 def _find_displaced_pods(state: ClusterState, names: Collection[str]) -> list[int]:
     """Return the indices of the pods on the nodes *names*, except DaemonSet and static pods."""
-    is_on_nodes = state.pod_active & np.isin(state.pod_node, [state.node_index[name] for name in names])
-    return [pod for pod in np.flatnonzero(is_on_nodes).tolist() if not belongs_to_node(state, pod)]
+    pods = pods_on_nodes(state, (state.node_index[name] for name in names))
+    return [pod for pod in pods if not belongs_to_node(state, pod)]

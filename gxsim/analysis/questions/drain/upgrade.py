@@ -1,15 +1,16 @@
 """Plan a rolling upgrade or reboot of all nodes: its duration, obstacles and outages, over timings and seeds."""
 
 import math
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import ExitStack
 from dataclasses import replace
 from functools import partial
-from typing import Any
+
+from msgspec import structs
 
 from gxsim.analysis.base.arguments import name_nodes, parse_seconds
 from gxsim.analysis.base.runs.parallel import map_runs, start_runs
-from gxsim.analysis.base.runs.runner import CompletedRun, SimulationStart
+from gxsim.analysis.base.runs.runner import SimulationStart
 from gxsim.analysis.base.runs.seeds import check_runs, start_extra_runs
 from gxsim.analysis.base.runs.work_budget import (
     DEFAULT_WORK,
@@ -57,6 +58,7 @@ from gxsim.analysis.questions.drain.upgrade_plan import (
 )
 from gxsim.analysis.questions.drain.upgrade_run import (
     SETTLE_S,
+    UpgradeMethod,
     UpgradeOrder,
     UpgradeRun,
     collect_obstacles,
@@ -192,9 +194,7 @@ def upgrade(
     suite = resolve_suite(case, suite, max_downtime)
     fixed = apply_changes(case, {"changes": changes}, namespace=namespace)
     build_advice = partial(AdviceTables, case=fixed, advise=advise, namespace=namespace, is_upgrade=True)
-    simulate_run = partial(
-        _simulate_plan,
-        fixed,
+    method = UpgradeMethod(
         only=frozenset(name_nodes(case, as_list(nodes), selector)),
         surge=surge,
         away_s=away_s,
@@ -202,9 +202,10 @@ def upgrade(
         timeout_s=max_drain_s,
         policies=policies,
     )
-    with start_extra_runs(simulate_run, case.scenario.seed, runs) as others:
+    with start_extra_runs(partial(_simulate_plan, fixed, method=method), case.scenario.seed, runs) as others:
         simulate_first = partial(
-            simulate_run,
+            _simulate_plan,
+            fixed,
             None,
             progress=lambda fraction: advance(fraction / runs),
             build_advice=build_advice,
@@ -212,10 +213,11 @@ def upgrade(
             is_only_run=runs == 1 and not suite,
             every_order=every_order,
         )
+        jobs_until_s = affordable_jobs_s(case.cluster) if runs == 1 else math.inf
         try:
-            plan = simulate_first(routine_jobs_until_s=affordable_jobs_s(case.cluster) if runs == 1 else math.inf)
+            plan = simulate_first(structs.replace(method, routine_jobs_until_s=jobs_until_s))
         except _NeedsEveryJobError:
-            plan = simulate_first()
+            plan = simulate_first(method)
         plan = merge_runs(replace(plan, runs=runs, namespace=namespace), others, widen_upgrade_plan, progress)
     plan = plan.with_impacts().with_assessment(suite)
     if runs == 1 and len(plan.pods):
@@ -246,49 +248,32 @@ def _find_drain_policies(nodes: Sequence[Node], timeout_s: float | None) -> dict
 def _simulate_plan(
     case: Case,
     seed: int | None,
+    method: UpgradeMethod,
     *,
-    only: frozenset[str],
-    surge: int,
-    away_s: float,
-    is_away_assumed: bool,
-    timeout_s: float,
-    policies: Mapping[str, DrainPolicy],
     progress: Callable[[float], None] = lambda fraction: None,
     build_advice: Callable[..., AdviceTables] | None = None,
     namespace: str = "",
     is_only_run: bool = False,
     every_order: bool = False,
-    routine_jobs_until_s: float = math.inf,
     orders: OrderRuns | None = None,
 ) -> UpgradePlan:
     """Simulate the upgrade with one *seed* (None for that of *case*), including the fastest and slowest pod timings.
 
-    *only* names the nodes to upgrade, unless all are.
-    *surge* workers are replaced at a time, or 0 to reboot in place. *away_s* is the time for a node to reboot or join,
-    and *is_away_assumed* says that it is the default. *policies* are those of the managed nodes, by name.
     *build_advice* creates the advice tables, if they are wanted. If this *is_only_run* and it decides the verdict on
-    *namespace*, other timings are simulated only within the budget. If it does not, and Jobs were left out after
-    *routine_jobs_until_s*, raise _NeedsEveryJobError. With advice, the plan is that of the worst scheduling order.
-    *orders* are given once that is known. For *every_order*, see ``upgrade``.
+    *namespace*, other timings are simulated only within the budget. If it does not, and *method* has left out Jobs,
+    raise _NeedsEveryJobError. With advice, the plan is that of the worst scheduling order. *orders* are given once that
+    is known. For *every_order*, see ``upgrade``.
     """
     start = SimulationStart(case.with_seed(seed).in_order(orders.shown if orders else 0))
     if not start.state.nodes:
         raise ScenarioError("drain", "the input has no node; add some, for example ", EXAMPLE)
     get_graph(start.state, start.case.model)  # cached for all runs
-    order = plan_upgrade_order(start, surge, only)
-    check_jobs(start.case.cluster, SIMULATED_JOB_SHARE * len(order.batches) * away_s + SETTLE_S)
-    simulate = partial(
-        simulate_upgrade,
-        order=order,
-        away_s=away_s,
-        timeout_s=timeout_s,
-        policies=policies,
-        routine_jobs_until_s=routine_jobs_until_s,
-        with_details=True,
-    )
+    order = plan_upgrade_order(start, method.surge, method.only)
+    check_jobs(start.case.cluster, SIMULATED_JOB_SHARE * len(order.batches) * method.away_s + SETTLE_S)
+    simulate = partial(simulate_upgrade, order=order, method=method, with_details=True)
     nodes = [node for batch in order.batches for node in batch]
     initial = get_summary(start).with_external_controllers(start.state, workloads_on_nodes(start.state, nodes))
-    pool = find_pool_name(start.state, [start.state.node_index[name] for name in only])
+    pool = find_pool_name(start.state, [start.state.node_index[name] for name in method.only])
 
     def build_plan(simulated: UpgradeRun, run_start: SimulationStart) -> tuple[UpgradePlan, list[Obstacle]]:
         run, pods = simulated.observe(run_start), build_upgrade_evictions(simulated.run)
@@ -301,11 +286,11 @@ def _simulate_plan(
             obstacles=OBSTACLES.build(obstacles),
             pods=pods,
             jobs=find_failed_jobs(run),
-            is_partial=bool(only),
+            is_partial=bool(method.only),
             pool=pool,
-            surge=surge,
-            away_s=away_s,
-            is_away_assumed=is_away_assumed,
+            surge=method.surge,
+            away_s=method.away_s,
+            is_away_assumed=method.is_away_assumed,
             sealed_stores=find_sealed_stores(start.state, set(nodes)),
             seed=run.start.case.scenario.seed,
             beginning=initial,
@@ -340,28 +325,18 @@ def _simulate_plan(
         omitted = simulated.run.state.records.read(Jobs).omitted
         if omitted and not is_decided:
             raise _NeedsEveryJobError
-        options: dict[str, Any] = {
-            "only": only,
-            "surge": surge,
-            "away_s": away_s,
-            "timeout_s": timeout_s,
-            "policies": policies,
-        }
-        replay = partial(rerun_upgrade, **options, routine_jobs_until_s=routine_jobs_until_s)
         if build_advice and orders is None:
             is_brief = is_only_run and not every_order and plan.is_blocked and plan.has_error(namespace)
-            orders = _find_worst_order(start, simulated, replay, namespace, is_decided=is_decided, is_brief=is_brief)
+            orders = _find_worst_order(start, simulated, method, namespace, is_decided=is_decided, is_brief=is_brief)
             if orders.shown:
                 workers.close()
                 return _simulate_plan(
                     case,
                     seed,
-                    **options,
-                    is_away_assumed=is_away_assumed,
+                    method,
                     build_advice=build_advice,
                     namespace=namespace,
                     is_only_run=is_only_run,
-                    routine_jobs_until_s=routine_jobs_until_s,
                     orders=orders,
                 )
         if orders:
@@ -370,7 +345,7 @@ def _simulate_plan(
             announce_verdict(plan.with_impacts)
         if omitted:
             cron_jobs = counted(len(omitted), "CronJob")
-            skipped = f"the Jobs of {cron_jobs} delay no pod after {human_duration(routine_jobs_until_s)}"
+            skipped = f"the Jobs of {cron_jobs} delay no pod after {human_duration(method.routine_jobs_until_s)}"
             budget.note_skipped(skipped, "--runs 2 simulates them")
         evicted = find_evicted_pods(simulated.run)
         timings = _find_timings(order, simulated.run.state, evicted)
@@ -390,7 +365,7 @@ def _simulate_plan(
     initial = add_missing_kind_notes(
         initial, simulated.run.state, placed=evicted, evicts=bool(evicted), drains=True, interrupts=True
     )
-    notes = [*_build_notes(order, away_s if is_away_assumed else None), *timings.notes(), *budget.notes]
+    notes = [*_build_notes(order, method), *timings.notes(), *budget.notes]
     jobs = add_long_running_jobs(
         plan.jobs,
         order.start,
@@ -420,7 +395,7 @@ def _find_timings(order: UpgradeOrder, state: ClusterState, evicted: Iterable[in
 def _find_worst_order(
     start: SimulationStart,
     first: UpgradeRun,
-    replay: Callable[[SimulationStart], CompletedRun],
+    method: UpgradeMethod,
     namespace: str,
     *,
     is_decided: bool,
@@ -431,7 +406,7 @@ def _find_worst_order(
     orders = try_orders(
         start,
         first.run.timeline,
-        lambda other: replay(other).timeline,
+        lambda other: rerun_upgrade(method, other).timeline,
         from_s=0.0,
         draining=draining,
         unavailable=[(turn.node,) for turn in first.turns],
@@ -448,14 +423,11 @@ def _parse_finite_duration_s(argument: str, value: float | str) -> float:
     return result
 
 
-def _build_notes(order: UpgradeOrder, assumed_s: float | None) -> Iterator[Note]:
-    """Yield the assumptions about the upgrade procedure.
-
-    *assumed_s* is the default reboot time, or None if one was given.
-    """
-    if assumed_s is not None:
+def _build_notes(order: UpgradeOrder, method: UpgradeMethod) -> Iterator[Note]:
+    """Yield the assumptions about the upgrade procedure."""
+    if method.is_away_assumed:
         subject = "time for a new node to join, or for a reboot" if order.replacements else "reboot time"
-        yield Note(category=ASSUMED, subject=subject, value=human_duration(assumed_s), reason="set it with --for")
+        yield Note(category=ASSUMED, subject=subject, value=human_duration(method.away_s), reason="set it with --for")
     reason = (
         "a node goes down once its volumes are detached; the next starts when it is Ready or deleted; "
         "only PDBs wait for pods"

@@ -8,10 +8,8 @@ managed pool are drained with their provider's timeout.
 """
 
 import math
-from collections import defaultdict
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import Any
 
 from msgspec import Struct, structs
 
@@ -26,15 +24,10 @@ from gxsim.analysis.questions.drain.blockers import (
     Obstacle,
     build_terminating_obstacle,
     explain_blocked_eviction,
-    find_job_failures,
     find_lost_file_obstacles,
-    find_lost_voters,
-    find_out_of_memory_pods,
     find_pod_obstacles,
-    find_preempted_pods,
-    find_returning_pods,
+    find_side_effects,
     find_unrecovered_pods,
-    find_webhook_outages,
     observe_drain_run,
     with_scheduling_fixes,
 )
@@ -54,8 +47,26 @@ from gxsim.simulation.reasons import Reason, ReasonCode
 from gxsim.simulation.reasons.causes import UNSEAL
 from gxsim.simulation.results.pods import PodFateRow
 from gxsim.simulation.upgrade import REPLACED, NodeUpgrade, RollingUpgrade
+from gxsim.util.grouping import group_by
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.rng import Streams
+
+
+class UpgradeMethod(Struct, frozen=True, kw_only=True):
+    """How an upgrade treats the nodes, and which: *only* names them, unless all are upgraded.
+
+    *surge* workers are replaced at a time, or 0 to reboot in place. A node takes *away_s* to reboot or join, which may
+    be the default (*is_away_assumed*). A drain may take *timeout_s*, unless its node is among the *policies* of managed
+    nodes, by name. For *routine_jobs_until_s*, see ``Setup``.
+    """
+
+    away_s: float
+    timeout_s: float
+    is_away_assumed: bool = False
+    only: frozenset[str] = frozenset()
+    surge: int = 0
+    policies: Mapping[str, DrainPolicy] = {}
+    routine_jobs_until_s: float = math.inf
 
 
 class UpgradeOrder(Struct, frozen=True, kw_only=True):
@@ -137,32 +148,28 @@ class UpgradeRun(Struct, frozen=True, kw_only=True):
         return observe_drain_run(start, self.run, self.health, (pod for turn in self.turns for pod in turn.pods))
 
 
-def rerun_upgrade(start: SimulationStart, *, surge: int, only: Collection[str] = (), **options: Any) -> CompletedRun:
-    """Simulate the upgrade from another initial state. *options* are passed to ``simulate_upgrade``."""
-    order = plan_upgrade_order(start, surge, only)
-    return simulate_upgrade(order.start, order=order, subject="drains in another order", **options).run
+def rerun_upgrade(method: UpgradeMethod, start: SimulationStart) -> CompletedRun:
+    """Simulate the upgrade from another initial state."""
+    order = plan_upgrade_order(start, method.surge, method.only)
+    return simulate_upgrade(order.start, order=order, method=method, subject="drains in another order").run
 
 
 def simulate_upgrade(
     start: SimulationStart,
     *,
     order: UpgradeOrder,
-    away_s: float,
-    timeout_s: float,
-    policies: Mapping[str, DrainPolicy],
+    method: UpgradeMethod,
     subject: str = "drains",
     progress: Callable[[float], None] = lambda fraction: None,
     with_details: bool = False,
-    routine_jobs_until_s: float = math.inf,
 ) -> UpgradeRun:
-    """Simulate the whole upgrade once. A node takes *away_s* to reboot or join, and a drain may take *timeout_s*.
+    """Simulate the whole upgrade once. *subject* names the run in the progress display.
 
-    *policies* replace that timeout for the nodes that they name. With *with_details*, also record the blocking pods and
-    build the ``pods`` and ``services`` tables. For *routine_jobs_until_s*, see ``Setup``. *subject* names the
-    run in the progress display.
+    With *with_details*, also record the blocking pods and build the ``pods`` and ``services`` tables.
     """
     state, streams, obstacles = start.state.copy(), Streams(start.seed), list[Obstacle]()
-    engine = create_simulation(start, state, streams, (), routine_jobs_until_s=routine_jobs_until_s)
+    engine = create_simulation(start, state, streams, (), routine_jobs_until_s=method.routine_jobs_until_s)
+    away_s, timeout_s, policies = method.away_s, method.timeout_s, method.policies
     operator = RollingUpgrade(
         run=engine, batches=order.batches, replacements=order.replacements, away_s=away_s, timeout_s=timeout_s
     )
@@ -187,7 +194,7 @@ def simulate_upgrade(
     engine.close()
     tables = RunTables(start.case, timeline)
     run = CompletedRun(
-        spec=RunSpec(faults=(), horizon_s=timeline.horizon_s, routine_jobs_until_s=routine_jobs_until_s),
+        spec=RunSpec(faults=(), horizon_s=timeline.horizon_s, routine_jobs_until_s=method.routine_jobs_until_s),
         state=state,
         timeline=timeline,
         tables={name: tables[name] for name in ("pods", "services") if with_details},
@@ -243,23 +250,14 @@ def collect_obstacles(
     nodes = [turn.node for turn in simulated.turns]
     if not nodes:
         return []
-    first_node = start.state.nodes[nodes[0]].name
     drain_obstacles = [*simulated.obstacles, *_find_eviction_obstacles(order, simulated, pods)]
     pods_with_lost_volume = {obstacle.pod for obstacle in drain_obstacles if obstacle.why == LOST_VOLUME}
+    unrecovered = find_unrecovered_pods(pods, run, start.case.profile)
     obstacles = [
         *drain_obstacles,
         *find_lost_file_obstacles(observed),
-        *(
-            obstacle
-            for obstacle in find_unrecovered_pods(pods, run, start.case.profile)
-            if obstacle.pod not in pods_with_lost_volume
-        ),
-        *find_webhook_outages(start.state, nodes, run),
-        *find_lost_voters(run, first_node),
-        *find_returning_pods(run.state, pods),
-        *find_preempted_pods(first_node, run),
-        *find_job_failures(pods),
-        *find_out_of_memory_pods(start, first_node, run),
+        *(obstacle for obstacle in unrecovered if obstacle.pod not in pods_with_lost_volume),
+        *find_side_effects(start, nodes, run, pods),
     ]
     return with_scheduling_fixes(list(dict.fromkeys(obstacles)), start, order.batches, run.state)
 
@@ -274,10 +272,8 @@ def _find_eviction_obstacles(
     state, batches = simulated.run.state, {node: batch for batch in order.batches for node in batch}
     outcomes = {(fate.node, fate.pod_key): fate for fate in index_pod_outcomes(simulated.run, BEGIN_S).values()}
     unrecovered = {(row.node, row.pod) for row in pods.records() if row.until == NOT_ON_UNCORDON}
-    scheduling_failures = defaultdict[str, list[Event]](list)
-    for event in simulated.run.timeline.events:
-        if event.reason == "FailedScheduling":
-            scheduling_failures[event.name].append(event)
+    failed = (event for event in simulated.run.timeline.events if event.reason == "FailedScheduling")
+    scheduling_failures = group_by(failed, lambda event: event.name)
     for turn in simulated.turns:
         for pod in turn.pods:
             key = state.nodes[turn.node].name, state.pod_key(pod)

@@ -8,7 +8,7 @@ import pytest
 from gxsim.analysis.base.runs.runner import SimulationStart
 from gxsim.analysis.inputs.case import resolve_case
 from gxsim.analysis.inputs.rollout import simulate_rollout
-from gxsim.analysis.questions.drain.upgrade_run import rerun_upgrade
+from gxsim.analysis.questions.drain.upgrade_run import UpgradeMethod, rerun_upgrade
 from gxsim.simulation.dependencies.build import get_graph
 from gxsim.util.gc_tuning import collector_paused
 from tests.support import builders as b
@@ -39,7 +39,7 @@ def test_an_initial_state_lasts_only_as_long_as_its_start(case):
 
 def test_the_state_of_an_upgrade_is_freed(case):
     with collector_paused():
-        run = rerun_upgrade(SimulationStart(case), surge=0, away_s=60, timeout_s=math.inf, policies={})
+        run = rerun_upgrade(UpgradeMethod(away_s=60, timeout_s=math.inf), SimulationStart(case))
         state = weakref.ref(run.state)
         del run
         assert state() is None
