@@ -1,6 +1,5 @@
 """Describe what the manifests beside a snapshot changed, and how far their rollouts got."""
 
-from collections import defaultdict
 from collections.abc import Mapping, Sequence
 
 import numpy as np
@@ -10,6 +9,7 @@ from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owners
 from gxsim.model.base.notes import ASSUMED, UNKNOWN, Gap, GapReason, Note, NoteCode
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.cluster import Service
+from gxsim.util.grouping import group_by
 from gxsim.util.units import counted
 lazy from gxsim.analysis.inputs.rollout_run import ManifestRollout
 
@@ -25,7 +25,7 @@ def describe_rollout(
     workloads, by owner row.
     """
     root = pod_top_owners(rollout.state)
-    created_by_owner, deleted_by_owner = _group_by_root(created, root), _group_by_root(deleted, root)
+    created_by_owner, deleted_by_owner = group_by(created, root.item), group_by(deleted, root.item)
     return [
         *(_workload_note(rollout, row, root, created_by_owner[row], deleted_by_owner[row]) for row in rollout.changed),
         *(_service_note(service) for service in rollout.cluster.services if service.live),
@@ -127,14 +127,6 @@ def _preemption_note(rollout: ManifestRollout, row: int, pods: int) -> Note:
     preemptors = "the pods of removed nodes" if rollout.removed_rows else "the manifests beside the snapshot"
     reason = f"{counted(pods, 'pod')} preempted by {preemptors}"
     return Note(category=ASSUMED, subject=f"{owner.kind} {owner.key}", reason=reason)
-
-
-def _group_by_root(pods: Sequence[int], root: NDArray[np.int64]) -> defaultdict[int, list[int]]:
-    """Group *pods* by the row of their top-level owner, which *root* holds for each pod."""
-    grouped = defaultdict[int, list[int]](list)
-    for pod in pods:
-        grouped[int(root[pod])].append(pod)
-    return grouped
 
 
 def _service_note(service: Service) -> Note:

@@ -1,7 +1,7 @@
 """Simulate the rollout of manifests on a snapshot, and find the workloads that it leaves unready or preempts."""
 
 import math
-from collections import Counter, defaultdict
+from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property
@@ -42,6 +42,7 @@ from gxsim.simulation.reasons import Reason, ReasonCode
 from gxsim.simulation.reasons.broken_components import explain_stopped_component
 from gxsim.simulation.simulator import Simulation
 from gxsim.simulation.upgrade import RollingUpgrade
+from gxsim.util.grouping import group_by
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.rng import Streams
 
@@ -127,14 +128,6 @@ def _replica_set_rejections(state: ClusterState) -> dict[int, Denial]:
 def _count_replica_sets(state: ClusterState) -> Counter[int]:
     """Count the ReplicaSets with replicas, by the row of their Deployment."""
     return Counter(owner.parent for owner in state.owners if owner.kind == "ReplicaSet" and owner.replicas)
-
-
-def _owners_by_parent(state: ClusterState) -> defaultdict[int, list[int]]:
-    """Group owner rows by the row of their parent."""
-    children = defaultdict[int, list[int]](list)
-    for row, owner in enumerate(state.owners):
-        children[owner.parent].append(row)
-    return children
 
 
 def _admission_rejections(state: ClusterState) -> dict[int, Denial]:
@@ -227,7 +220,7 @@ class ManifestRollout:
                 self.state.taint(node, taint, APPLY_AT_S)
         for (node,) in self.drains.batches:
             self.state.cordon(node)
-        children = _owners_by_parent(self.state)
+        children = group_by(range(len(self.state.owners)), lambda row: self.state.owners[row].parent)
         for row, workload in self.changed.items():
             self.state.apply(row, workload)
             self._match_old_replica_set(row, children[row])
@@ -377,10 +370,7 @@ class ManifestRollout:
     @cached_property
     def _event_rows(self) -> dict[str, list[int]]:
         """The positions in ``state.events`` of the Events about each object, by its name."""
-        rows = defaultdict[str, list[int]](list)
-        for row, event in enumerate(self.state.events):
-            rows[event.name].append(row)
-        return rows
+        return group_by(range(len(self.state.events)), lambda row: self.state.events[row].name)
 
     @cached_property
     def rejections(self) -> dict[int, Reason]:

@@ -27,6 +27,7 @@ from gxsim.model.base.notes import Gap, GapReason
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.snapshot_header import FORBIDDEN
+from gxsim.util.grouping import group_by
 from gxsim.util.sentences import Option, Sentence
 from gxsim.util.units import listed
 
@@ -87,9 +88,7 @@ def without_unseen(gaps: Iterable[Gap], assessment: Assessment) -> list[Gap]:
 
 def group_unseen_needs(assessment: Assessment) -> list[tuple[list[UnseenWorkload], list[Fix]]]:
     """Return each group of undecided workloads that the same step settles, with its rows."""
-    groups: dict[tuple[GapReason, str], list[UnseenWorkload]] = {}
-    for workload in list_undecided(assessment):
-        groups.setdefault((workload.reason, workload.fix), []).append(workload)
+    groups = group_by(list_undecided(assessment), lambda workload: (workload.reason, workload.fix))
     return [(group, list(map(build_need, _list_steps(assessment, group)))) for group in groups.values()]
 
 

@@ -10,8 +10,6 @@ from functools import cached_property, partial
 from math import inf
 from typing import NamedTuple
 
-import numpy as np
-
 from gxsim.analysis.base.runs.failures import BEGIN_S, FailureKey
 from gxsim.analysis.base.runs.order_search import MAX_RUNS
 from gxsim.analysis.base.runs.parallel import map_failures, map_runs
@@ -309,8 +307,8 @@ def _find_stranded(sweep: FailureSweep, node: str) -> set[str]:
     run = ObservedRun(sweep.start, health, BEGIN_S, lambda: sweep.observed_baseline)
     caused = (outage for outage in run.outages if outage.is_certain and not outage.is_preexisting)
     down = {outage.name for outage in caused if outage.is_permanent and outage.is_direct}
-    state, row = run.state, run.state.node_index[node]
-    remaining = np.flatnonzero(state.pod_active & (state.pod_node == row)).tolist()
+    state = run.state
+    remaining = pods_on_nodes(state, [state.node_index[node]])
     return down | {pod_workload_key(state, pod) for pod in remaining if not belongs_to_node(state, pod)}
 
 

@@ -38,6 +38,7 @@ from gxsim.loader.write_back.editor import BareChart, Place, SourceEditor
 from gxsim.loader.write_back.origins import Origins
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.origin import OwningRelease
+from gxsim.util.grouping import group_by
 from gxsim.util.nested_fields import field_at, mapping_at, text_at
 from gxsim.util.units import listed
 
@@ -200,7 +201,7 @@ class _SourceWriter:
 
     def write(self, patches: Sequence[Patch]) -> SourceChange:
         """Edit the source of each patched workload. An edit that the rendering does not confirm is taken back."""
-        groups, failed = self._group(patches), dict[ObjectRef, Omission]()
+        groups, failed = group_by(patches, self._find_workload), dict[ObjectRef, Omission]()
         while True:
             self._editor.planned = [*self._list_changes({ref: groups[ref] for ref in groups if ref not in failed})]
             editor, edits, parts = self._editor, list[WorkloadEdit](), dict[ObjectRef, list[_Part]]()
@@ -339,14 +340,8 @@ class _SourceWriter:
             raise CannotWrite(Obstacle.NO_SOURCE)
         return manifest
 
-    def _group(self, patches: Sequence[Patch]) -> dict[ObjectRef, list[Patch]]:
-        """Group *patches* by workload. Those of its HPA and PDB belong to it."""
-        groups = dict[ObjectRef, list[Patch]]()
-        for patch in patches:
-            groups.setdefault(self._find_workload(patch), []).append(patch)
-        return groups
-
     def _find_workload(self, patch: Patch) -> ObjectRef:
+        """Return the workload that *patch* is for. The patches of its HPA and PDB belong to it."""
         ref, objects = ObjectRef(patch.kind, patch.namespace, patch.name), self.origins.live | self.origins.source
         obj = objects[ref].value if ref in objects else patch.manifest
         scaled = mapping_at(obj, "spec", "scaleTargetRef")

@@ -164,25 +164,21 @@ class _ImpactFinder:
     unchanged: Callable[[], SimulationStart]
 
     def __call__(self) -> list[Impact]:
-        return _observe_impacts(self.run, self.unchanged)
+        """Return what *run* does to the objects that worked before it, and that the *unchanged* cluster is spared."""
+        run, model = self.run, self.run.case.model
+        at_rest = replace(run.case, model=replace(model, populations=()))  # a rollout does not follow the request rate
+        start = SimulationStart(at_rest, state=run.start.state)
+
+        def observe_baseline() -> ObservedRun:
+            return ObservedRun(start, Health(simulate_rollout_baseline(self.unchanged(), run.end_s), model), APPLY_AT_S)
+
+        observed = ObservedRun(start, Health(run.timeline, model), APPLY_AT_S, observe_baseline)
+        health = observed.health
+        outages = [outage for outage in observed.new_outages if health.status(outage.vertex).at(0.0) != FAILS]
+        return [*outage_impacts(outages, health), *detect_run(observed), *find_unprobed_starts(health, APPLY_AT_S)]
 
     def __reduce__(self) -> tuple[object, ...]:
         return partial, (list, self())
-
-
-def _observe_impacts(run: ManifestRollout, unchanged: Callable[[], SimulationStart]) -> list[Impact]:
-    """Return what *run* does to the objects that worked before it, and that the *unchanged* cluster is spared."""
-    model = run.case.model
-    at_rest = replace(run.case, model=replace(model, populations=()))  # a rollout does not follow the request rate
-    start = SimulationStart(at_rest, state=run.start.state)
-
-    def observe_baseline() -> ObservedRun:
-        return ObservedRun(start, Health(simulate_rollout_baseline(unchanged(), run.end_s), model), APPLY_AT_S)
-
-    observed = ObservedRun(start, Health(run.timeline, model), APPLY_AT_S, observe_baseline)
-    health = observed.health
-    outages = [outage for outage in observed.new_outages if health.status(outage.vertex).at(0.0) != FAILS]
-    return [*outage_impacts(outages, health), *detect_run(observed), *find_unprobed_starts(health, APPLY_AT_S)]
 
 
 def find_rollout_overloads(case: Case, timeline: Timeline) -> list[Overload]:
@@ -215,23 +211,15 @@ def _find_missing_pods(placed: Placed) -> dict[KindAndName, UnstartedPods]:
     """Return the Pending or rejected pods of each workload."""
     state, missing = placed.state, dict[KindAndName, UnstartedPods]()
     reasons = {row.workload: row.diagnosis for row in pending_pods_table(state, placed.case.profile).records()}
-    entries = [
-        (
-            workload_cell(state, pod),
-            1,
-            reasons.get(pod_workload_key(state, pod), ""),
-            False,
-        )
-        for pod in state.pending_pods()
-    ]
+    for pod in state.pending_pods():
+        name, why = workload_cell(state, pod), reasons.get(pod_workload_key(state, pod), "")
+        missing[name] = UnstartedPods(missing.get(name, NONE_MISSING).pods + 1, why)
     rejected = placed.refused()
     owners = {f"{owner.kind} {owner.key}": index for index, owner in enumerate(state.owners if len(rejected) else ())}
     for row in rejected.records():
         top = state.owners[top_owner(state, owners[f"{row.kind} {row.workload}"])]
-        rejection = Reason.rejected(row.why.message, row.why.denial)
-        entries.append((KindAndName.of(top.full_key), row.missing, rejection, True))
-    for name, pods, why, is_rejected in entries:
-        missing[name] = UnstartedPods(missing.get(name, NONE_MISSING).pods + pods, why, is_rejected)
+        name, rejection = KindAndName.of(top.full_key), Reason.rejected(row.why.message, row.why.denial)
+        missing[name] = UnstartedPods(missing.get(name, NONE_MISSING).pods + row.missing, rejection, is_rejected=True)
     return missing
 
 

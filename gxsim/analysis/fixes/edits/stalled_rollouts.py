@@ -1,6 +1,5 @@
 """Advance the rollouts that stall for lack of capacity to their end, to find the capacity that they need."""
 
-from collections.abc import Iterator
 from dataclasses import replace
 
 import numpy as np
@@ -36,7 +35,7 @@ def finish_stalled_rollouts(case: Case, *, keeps_surge: bool) -> Case:
             replica_sets, old = _finish_deployment(state, row, pods, keeps_surge=keeps_surge)
             workloads |= {replica_set.full_key: replica_set for replica_set in replica_sets}
         elif workload.kind == "StatefulSet":
-            old = [*_find_old_members(state, workload, pods)]
+            old = [pod for pod in pods if state.template_of(pod).labels.get(REVISION_LABEL) != workload.update_revision]
             workloads[workload.full_key] = replace(workload, current_revision=workload.update_revision)
         else:
             continue
@@ -61,9 +60,3 @@ def _finish_deployment(
     if keeps_surge and old and not max_unavailable:
         replicas[int(state.pod_owner[old.pop()])] = 1
     return [replace(state.owners[index].workload, replicas=count) for index, count in replicas.items()], old
-
-
-def _find_old_members(state: ClusterState, stateful_set: Workload, pods: list[int]) -> Iterator[int]:
-    for pod in pods:
-        if state.template_of(pod).labels.get(REVISION_LABEL) != stateful_set.update_revision:
-            yield pod

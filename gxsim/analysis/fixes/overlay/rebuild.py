@@ -1,13 +1,11 @@
 """Rebuild a cluster from edited documents, keeping the current state of everything that was not edited."""
 
-from collections import defaultdict
 from collections.abc import Collection, Container, Iterable, Iterator, Sequence, Set
 from dataclasses import replace
 from itertools import filterfalse
 
 from gxsim.analysis.inputs.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.kube.apiserver.admission_context import build_admission_context
-from gxsim.kube.apiserver.kinds import Identity
 from gxsim.kube.controllers.hpa.steady_state import find_steady_states
 from gxsim.kube.demand.load_share import fit_memory_growth
 from gxsim.kube.demand.processes import list_measured_processes
@@ -49,6 +47,7 @@ from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.node_pool import find_pool
 from gxsim.model.k8s.status_reports import Trouble
 from gxsim.model.spec.model import Model
+from gxsim.util.grouping import group_by
 from gxsim.util.nested_fields import field_at
 from gxsim.util.units import counted
 
@@ -262,9 +261,7 @@ def share_unchanged_documents(before: Sequence[Document], after: Sequence[Docume
 
     Edits are detected by object identity, so this makes two separately loaded inputs comparable.
     """
-    known = defaultdict[Identity | None, list[Document]](list)
-    for document in before:
-        known[document.identity].append(document)
+    known = group_by(before, lambda document: document.identity)
     return [next((old for old in known[new.identity] if old is new or old.value == new.value), new) for new in after]
 
 

@@ -16,6 +16,7 @@ from gxsim.model.catalogue.withdrawn_remedies import PULL_STEP
 from gxsim.model.k8s.cluster import Cluster, Workload
 from gxsim.model.k8s.names import split_key
 from gxsim.model.k8s.node import HOSTNAME, Node
+from gxsim.util.grouping import group_by
 from gxsim.util.nested_fields import text_at
 from gxsim.util.units import Quantity
 
@@ -184,11 +185,8 @@ def list_new_nodes(likes: Iterable[str]) -> Shorthands:
 
 def group_by_workload(fixes: Iterable[Shorthand]) -> dict[ObjectTarget, list[Shorthand]]:
     """Group the fixes of workloads by their target, leaving out all other fixes."""
-    groups: dict[ObjectTarget, list[Shorthand]] = {}
-    for fix in dict.fromkeys(fixes):
-        if fix.target.kind in REPLICATED_KINDS:
-            groups.setdefault(fix.target, []).append(fix)
-    return groups
+    of_workloads = (fix for fix in dict.fromkeys(fixes) if fix.target.kind in REPLICATED_KINDS)
+    return dict(group_by(of_workloads, lambda fix: fix.target))
 
 
 def ambiguous_workloads(cluster: Cluster, keys: Iterable[str]) -> frozenset[str]:

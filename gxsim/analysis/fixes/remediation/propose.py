@@ -73,6 +73,7 @@ from gxsim.analysis.fixes.remediation.safety import (
     list_replica_objections,
     list_single_pod_objections,
     list_start_conditions,
+    list_workload_pods,
     shared_volumes,
 )
 from gxsim.analysis.fixes.remediation.scheduling import (
@@ -98,7 +99,7 @@ from gxsim.kube.state import (
     pod_workload_key,
     pod_workload_kind,
 )
-from gxsim.kube.state.ownership import active_pods_of, owners_with_key, pod_workload
+from gxsim.kube.state.ownership import active_pods_of, pod_workload
 from gxsim.kube.state.usage import PodUsage
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.catalogue.lookup import find_software, guess_datastore
@@ -156,7 +157,7 @@ def propose_fix(cause: Cause, state: ClusterState, model: Model) -> Proposal:
             is_limited = _may_reach_memory_limit(state, model, workload)
             return Proposal(Remedy.MEMORY_LIMIT if is_limited else Remedy.MEMORY_REQUEST, workload.key)
         case Shortage():
-            pods = _list_pods(state, cause.workload) if cause.workload else []
+            pods = list_workload_pods(state, cause.workload) if cause.workload else []
             return _relieve(cause, can_scale=bool(pods) and not check_growth(state, pods[0]))
         case RolloutDowntime():
             return _shorten_rollout(cause.workload, state)
@@ -462,12 +463,6 @@ def _with_volume_node(proposal: Proposal, cause: TooFewPods, state: ClusterState
     return replace(proposal, then=(step,), remains=STAYS_ATTACHED) if step.like else proposal
 
 
-def _list_pods(state: ClusterState, workload: Workload) -> list[int]:
-    """Return the rows of the active pods of the top-level *workload*."""
-    rows = [row for row in owners_with_key(state, workload.key) if state.owners[row].kind == workload.kind]
-    return np.flatnonzero(state.pod_active & np.isin(pod_top_owners(state), rows)).tolist()
-
-
 def _count_ready(state: ClusterState, row: int) -> int:
     """Count the Ready pods whose top-level owner is in *row*."""
     return int(np.count_nonzero(state.pod_active & state.pod_ready & (pod_top_owners(state) == row)))
@@ -574,7 +569,7 @@ def _add_capacity(cause: Shortage, workload: Workload, *, can_scale: bool) -> Pr
 
 def _list_objections(state: ClusterState, workload: Workload) -> list[Objection]:
     """Return the reasons against one more pod of *workload*."""
-    pods = _list_pods(state, workload)
+    pods = list_workload_pods(state, workload)
     if not pods:
         return [Objection(ObjectionCode.NO_PODS)]
     objection = check_replaceable(state, pods[0], workload)
@@ -618,7 +613,7 @@ def _allow_eviction(cause: BlockingPdb, state: ClusterState) -> Proposal:
         changes, conditions = scale_to(state.cluster, workload, replicas), list_start_conditions(workload)
         scaled = Proposal(Remedy.CHANGE, workload.key, changes=changes, conditions=conditions, replicas=replicas)
         return replace(scaled, edits=list_edits(changes)).or_else(relaxing)
-    is_complete = state.pod_ready[_list_pods(state, workload)].sum() >= workload.replicas
+    is_complete = state.pod_ready[list_workload_pods(state, workload)].sum() >= workload.replicas
     return relaxing or Proposal(
         Remedy.SHARED_PDB if is_complete else Remedy.REPAIR_PODS, workload.key, {"pdb": pdb.name}
     )

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from gxsim.analysis.fixes.migration.files import InputObjects
 from gxsim.analysis.fixes.remediation.known_remedies import KnownRemedy
-from gxsim.analysis.fixes.remediation.safety import list_replica_objections, shared_volumes
+from gxsim.analysis.fixes.remediation.safety import list_replica_objections, list_workload_pods, shared_volumes
 from gxsim.analysis.fixes.remediation.usable_nodes import find_tolerated_nodes, find_usable_nodes
 from gxsim.analysis.inputs.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.errors import Argument, ScenarioError
@@ -21,7 +21,7 @@ from gxsim.kube.datastores.resolution import index_stores
 from gxsim.kube.datastores.store import ResolvedStore
 from gxsim.kube.state import NO_OWNER, PENDING, ClusterState
 from gxsim.kube.state.operators import group_pods, is_imitation, managed_groups
-from gxsim.kube.state.ownership import active_pods_of, live_owners, owners_with_key
+from gxsim.kube.state.ownership import live_owners
 from gxsim.kube.state.provided_volumes import VolumeProvider, find_volume_providers, volume_attributes
 from gxsim.kube.state.volume_nodes import disk_nodes
 from gxsim.loader.files.documents import Document
@@ -240,13 +240,8 @@ class RemedyFinder:
                 yield entry
 
     def _has_replica_objection(self, workload: Workload) -> bool:
-        pods = self._list_pods(workload)
+        pods = list_workload_pods(self._state, workload)
         return not pods or bool(list_replica_objections(self._state, pods[0]))
-
-    def _list_pods(self, workload: Workload) -> list[int]:
-        state = self._state
-        rows = (row for row in owners_with_key(state, workload.key) if state.owners[row].kind == workload.kind)
-        return [pod for row in rows for pod in active_pods_of(state, row).tolist()]
 
     def _find_first_part(self, workload: Workload) -> Workload:
         """Return the workload that stands for all parts of software such as Harbor, so that they share one remedy."""
@@ -343,7 +338,7 @@ class RemedyFinder:
                         return
 
     def _list_pvcs(self, workload: Workload, *, first_only: bool = False) -> Iterator[Claim]:
-        state, pods = self._state, self._list_pods(workload)
+        state, pods = self._state, list_workload_pods(self._state, workload)
         keys = (
             key for pod in (pods[:1] if first_only else pods) for key in state.template_of(pod).persistent_claim_keys
         )

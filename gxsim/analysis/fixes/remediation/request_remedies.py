@@ -8,6 +8,7 @@ import numpy as np
 
 from gxsim.analysis.fixes.remediation.safety import check_edit, shared_volumes
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
+from gxsim.kube.controllers.disruption.pdb import pdbs_for_labels
 from gxsim.kube.kubelet.node_local_data import host_paths
 from gxsim.kube.kubelet.pod_timing import StopSignals
 from gxsim.kube.state import ClusterState
@@ -185,7 +186,8 @@ def _diagnose_service(
         )
     elif is_kept and causes & {"no_connection", "no_answer"}:
         yield DEAD_CONNECTIONS
-    if is_empty.any() and len(nodes) > 1 and FaultEffect.DRAINS_NODES in effects and not _has_pdb(health, workloads):
+    has_pdb = any(pdbs_for_labels(state, workload.namespace, workload.template.labels) for workload in workloads)
+    if is_empty.any() and len(nodes) > 1 and FaultEffect.DRAINS_NODES in effects and not has_pdb:
         yield "no PodDisruptionBudget", SEE_ADVICE
     if not any(container.readiness_probe for workload in workloads for container in workload.template.containers):
         if "refused" in causes and _is_endpoint_too_early(endpoints):
@@ -227,15 +229,6 @@ def _is_recreated(health: Health, workloads: list[Workload]) -> bool:
     state = health.timeline.state
     revisions = Counter(state.owners[owner.parent].workload.full_key for owner in state.owners if owner.parent >= 0)
     return any(workload.update_strategy == "Recreate" and revisions[workload.full_key] > 1 for workload in workloads)
-
-
-def _has_pdb(health: Health, workloads: list[Workload]) -> bool:
-    """Return True if a PDB selects the pods of any of *workloads*."""
-    return any(
-        pdb.namespace == workload.namespace and pdb.selector and pdb.selector.matches(workload.template.labels)
-        for pdb in health.timeline.state.cluster.disruption_budgets
-        for workload in workloads
-    )
 
 
 def _is_endpoint_too_early(endpoints: EndpointHistory) -> bool:

@@ -40,7 +40,7 @@ from gxsim.kube.kubelet.node_local_data import (
 )
 from gxsim.kube.scheduler.plugins.taint_toleration import first_untolerated
 from gxsim.kube.state import ClusterState, pod_top_owner, pod_workload_kind
-from gxsim.kube.state.ownership import is_bare
+from gxsim.kube.state.ownership import active_pods_of, is_bare, owners_with_key
 from gxsim.kube.state.volume_nodes import disk_nodes
 from gxsim.model.catalogue.lookup import has_withdrawn_image
 from gxsim.model.catalogue.openshift import is_owned_by_openshift
@@ -171,6 +171,12 @@ def check_spread(state: ClusterState, workload: Workload) -> Objection | None:
     """Reject spreading replicas that share a disk. Only those on one node could start."""
     pvc = find_single_node_volume(state, workload, with_local=True) if workload.replicas > 1 else ""
     return Objection(ObjectionCode.SINGLE_NODE_VOLUME, pvc) if pvc else None
+
+
+def list_workload_pods(state: ClusterState, workload: Workload) -> list[int]:
+    """Return the rows of the active pods of the top-level *workload*."""
+    rows = (row for row in owners_with_key(state, workload.key) if state.owners[row].kind == workload.kind)
+    return sorted(pod for row in rows for pod in active_pods_of(state, row).tolist())
 
 
 def check_quota(state: ClusterState, workload: Workload) -> Objection | None:

@@ -28,7 +28,7 @@ from gxsim.analysis.fit.outcomes import PendingPods
 from gxsim.analysis.fit.placement.admission_denials import describe_quota_limits
 from gxsim.analysis.fit.placement.blocker_labels import describe_blockers
 from gxsim.analysis.fit.placement.new_node import GetsNode, NewNodePredictor, is_fargate_pod
-from gxsim.analysis.fit.placement.required_quotas import RequiredQuotas, find_rejected_workloads
+from gxsim.analysis.fit.placement.required_quotas import RequiredQuotas, find_rejected_workloads, join_quotas
 from gxsim.analysis.fixes.remediation.causes import BlockingPdb, Cause, Preempted, Unavailability, Unschedulable
 from gxsim.analysis.fixes.remediation.fixes import Shorthand
 from gxsim.analysis.fixes.remediation.mix_trials import MixTrial
@@ -41,7 +41,6 @@ from gxsim.analysis.fixes.remediation.scheduling import STAYS_ATTACHED, propose_
 from gxsim.analysis.fixes.remediation.spread_settings import propose_honoring, try_settings
 from gxsim.analysis.fixes.remediation.usable_nodes import find_usable_nodes
 from gxsim.analysis.inputs.gaps.assumed_cluster import has_assumed_nodes
-from gxsim.kube.apiserver.pod_requests import Quantities
 from gxsim.kube.controllers.admission.node_name import selects_node
 from gxsim.kube.scheduler import Decision, SchedulerProfile
 from gxsim.kube.state import ClusterState, pod_workload_key
@@ -201,15 +200,10 @@ def raise_quota_for_all(proposal: Proposal, others: Iterable[Proposal]) -> Propo
     namespaces = {namespace_in(quota) for quota in proposal.quota_limits}
     if not namespaces:
         return proposal
-    highest: dict[str, Quantities] = {}
-    for other in (proposal, *others):
-        for quota, limits in other.quota_limits.items():
-            if namespace_in(quota) not in namespaces:
-                continue
-            amounts = highest.setdefault(quota, {})
-            for resource, amount in limits.items():
-                if resource not in amounts or amount.value > amounts[resource].value:
-                    amounts[resource] = amount
+    highest = proposal.quota_limits
+    for other in others:
+        nearby = {quota: limits for quota, limits in other.quota_limits.items() if namespace_in(quota) in namespaces}
+        highest = join_quotas(nearby, highest)
     return _with_quota_limits(proposal, highest)
 
 

@@ -6,6 +6,7 @@ from dataclasses import replace
 import numpy as np
 
 from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owners
+from gxsim.kube.state.selection import pods_on_nodes
 from gxsim.kube.state.timeline import Timeline
 from gxsim.loader.objects.node_autoscalers import unmodelled_autoscalers
 from gxsim.model.base.notes import NOT_MODELLED, NamedAssumption, NoGap, Note
@@ -70,7 +71,7 @@ def _is_active_descheduler(workload: Workload) -> bool:
 
 def workloads_on_nodes(state: ClusterState, nodes: Iterable[int]) -> list[Workload]:
     """List the workloads that a failure or removal of *nodes* displaces."""
-    return _movable_workloads(state, np.flatnonzero(state.pod_active & np.isin(state.pod_node, list(nodes))).tolist())
+    return _movable_workloads(state, pods_on_nodes(state, nodes))
 
 
 def disrupted_workloads(health: Health) -> list[Workload]:

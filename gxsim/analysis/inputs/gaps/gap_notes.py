@@ -1,7 +1,6 @@
 """Find what gxsim cannot simulate about particular objects, and record it as notes with a ``Gap``."""
 
 import re
-from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
@@ -46,6 +45,7 @@ from gxsim.simulation.dependencies.name_servers import find_name_servers
 from gxsim.simulation.dependencies.quorum_stores import detect_quorum_store
 from gxsim.simulation.dependencies.separate_databases import SeparateDatabases
 from gxsim.simulation.raft.control_plane_roles import find_unconfirmed_nodes
+from gxsim.util.grouping import group_by
 from gxsim.util.units import listed
 lazy from gxsim.traffic.topology.call_order import expand_calls
 
@@ -185,10 +185,8 @@ def _ordering_notes(state: ClusterState) -> Iterator[Note]:
 
 def _unlocated_copy_notes(state: ClusterState) -> Iterator[Note]:
     """Yield a note for the volumes with a single replica, with the nodes that may hold it."""
-    pvcs_by_nodes = defaultdict[frozenset[int], list[str]](list)
-    for pvc, nodes in find_unlocated_copies(state).items():
-        pvcs_by_nodes[nodes].append(pvc)
-    for nodes, pvcs in pvcs_by_nodes.items():
+    nodes_by_pvc = find_unlocated_copies(state)
+    for nodes, pvcs in group_by(nodes_by_pvc, lambda pvc: nodes_by_pvc[pvc]).items():
         names = listed(sorted(pvcs), 2)
         gap = Gap(tuple(sorted(node_refs(state, nodes))), GapReason.UNLOCATED_COPY, names)
         yield _note(f"PersistentVolumeClaim {names}", gap)

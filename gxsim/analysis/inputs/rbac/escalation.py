@@ -402,9 +402,7 @@ class EscalationGraph:
             )
 
         for target, words, grants in self._multi_request_uses(CombinedGrants(holders.values(), is_kept)):
-            used = defaultdict[RbacSubject, list[Grant]](list)
-            for grant in grants:
-                used[owners[id(grant)]].append(grant)
+            used = group_by(grants, lambda grant: owners[id(grant)])
             if len(used) > 1:
                 yield target, words, used
 

@@ -26,6 +26,7 @@ from gxsim.model.catalogue.openshift import is_openshift_component
 from gxsim.model.k8s.cluster import Claim, Volume, Workload
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.k8s.rbac import ACCOUNT, Key, RbacSubject
+from gxsim.util.grouping import group_by
 
 Object = Mapping[str, Any]
 ClaimedFolders = tuple[tuple[str, NodeFolder], ...]  # (volume name, host folder) for the PVCs of a pod
@@ -161,10 +162,8 @@ def active_pods(state: ClusterState) -> Iterator[tuple[Key, str, PodTemplate, st
 
 def _node_folders(storage: Storage) -> dict[str, list[NodeFolder]]:
     """Map each PVC key to the sensitive host folders behind it. An unbound PVC gets all that it could bind."""
-    free = defaultdict[str | None, list[Volume]](list)
-    for volume in storage.unclaimed.values():
-        if is_sensitive(_host_path(volume)):
-            free[volume.storage_class].append(volume)
+    sensitive = (volume for volume in storage.unclaimed.values() if is_sensitive(_host_path(volume)))
+    free = group_by(sensitive, lambda volume: volume.storage_class)
 
     def candidate_volumes(claim: Claim) -> Sequence[Volume]:
         if claim.volume:
