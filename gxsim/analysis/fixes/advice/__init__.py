@@ -6,7 +6,7 @@ Start with ``try_fix``, the one trial behind every table ``fixes``. It takes a `
 For failures and drains, ``adviser`` proposes the candidates, ``risk_fixes`` groups the risks that share one, and
 ``failure_trials`` asks the question again. ``needs`` says what input would settle an undecided one.
 
-A plan is the tried rows of ``fixes``. ``whole_plan`` joins them, counts their ``missing_capacity``, and checks them
+A plan is the tried rows of ``fixes``. ``whole_plan`` joins them, adds their ``plan_nodes``, and checks them
 against every failure with ``plan_harm``. ``plan_steps`` names and orders their steps, and ``patch_plan`` makes patches
 of those that are safe to apply.
 

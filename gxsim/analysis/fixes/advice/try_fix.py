@@ -41,7 +41,7 @@ from gxsim.analysis.fixes.remediation.proposal import MAX_CANDIDATES
 from gxsim.errors import ScenarioError
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.sentences import Option, Sentence
-lazy from gxsim.analysis.fixes.advice.missing_capacity import count_missing_capacity
+lazy from gxsim.analysis.fixes.advice.plan_nodes import count_missing_capacity
 
 MAX_ROLLOUTS, MAX_FAILURE_RUNS = 12, 6  # for a default screen
 MAX_REPAIRS = 4  # of one trial: pods that a quota has rejected may then lack a node, and their PVCs more quota

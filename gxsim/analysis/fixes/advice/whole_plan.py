@@ -19,9 +19,8 @@ from gxsim.analysis.base.runs.runner import SimulationStart
 from gxsim.analysis.base.stage import MigrationStage
 from gxsim.analysis.failures.targets.suite import resolve_suite
 from gxsim.analysis.fixes.advice.fix_sentences import Attempt
-from gxsim.analysis.fixes.advice.missing_capacity import count_missing_capacity
 from gxsim.analysis.fixes.advice.plan_harm import PlanBaseline, PlanComparison, PlanHarm, TradeOff
-from gxsim.analysis.fixes.advice.plan_nodes import find_nodes_for_failures, find_relief_nodes
+from gxsim.analysis.fixes.advice.plan_nodes import count_missing_capacity, find_nodes_for_failures, find_relief_nodes
 from gxsim.analysis.fixes.advice.plan_steps import NamedStep, arrange_steps
 from gxsim.analysis.fixes.advice.question import ChangedCluster, Question, TrialReply
 from gxsim.analysis.fixes.advice.trial import Trial

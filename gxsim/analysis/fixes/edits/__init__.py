@@ -10,7 +10,7 @@ The package ``overlay`` builds the changed cluster.
 This package decides:
 
 - In which order do changes apply? ``Changes`` in ``edits``.
-- Which edits do not take full effect? ``notes_on_unsettled`` in ``unsettled``.
+- Which edits do not take full effect? ``notes_on_unsettled`` in ``rollouts``.
 - Which edits are not simulated, or concern no pod? ``UnsimulatedParts`` in ``unsimulated_edits``.
 - What does a stalled rollout need in the end? ``finish_stalled_rollouts`` in ``stalled_rollouts``.
 - Which requests follow a load? ``LoadScope`` in ``load``.

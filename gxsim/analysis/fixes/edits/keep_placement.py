@@ -13,9 +13,15 @@ from gxsim.analysis.fit.placement.place import Placed, place_case
 from gxsim.analysis.fixes.edits.documents import nodes_as_documents
 from gxsim.analysis.fixes.edits.rollout_result import NodeRemoval, RolloutResult
 from gxsim.analysis.fixes.edits.rollouts import combine_steps, summarise_rollout
-from gxsim.analysis.fixes.overlay.pod_labels import PodLabels, relabel_pods
 from gxsim.analysis.fixes.overlay.rebuild import build_edited_cluster, follow_demand, share_unchanged_documents
-from gxsim.analysis.fixes.overlay.state_overlay import Key, as_snapshot_case, notes_on_smaller_nodes, overlay_on_state
+from gxsim.analysis.fixes.overlay.state_overlay import (
+    Key,
+    PodLabels,
+    as_snapshot_case,
+    notes_on_smaller_nodes,
+    overlay_on_state,
+    relabel_pods,
+)
 from gxsim.analysis.inputs.rollout import can_roll_out_from, export_rollout, roll_out, simulate_rollout
 from gxsim.analysis.inputs.rollout_run import ManifestRollout, find_unfinished_rollouts
 from gxsim.errors import ScenarioError

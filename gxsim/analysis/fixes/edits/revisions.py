@@ -32,8 +32,8 @@ from gxsim.analysis.fixes.edits.replica_growth import (
     notes_on_growth,
 )
 from gxsim.analysis.fixes.edits.rollout_result import RolloutResult
-from gxsim.analysis.fixes.overlay.pod_labels import find_edited_labels
 from gxsim.analysis.fixes.overlay.rebuild import Key, build_edited_cluster
+from gxsim.analysis.fixes.overlay.state_overlay import find_edited_labels
 from gxsim.analysis.inputs.edit import Documents, Edit
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.demand.workloads import build_demand, build_demand_with_requests
@@ -63,7 +63,7 @@ lazy from gxsim.analysis.base.runs.runner import SimulationStart
 lazy from gxsim.analysis.failures.targets.scheduling_orders import choose_worst_order
 lazy from gxsim.analysis.fixes.edits.keep_placement import roll_out_change
 lazy from gxsim.analysis.fixes.edits.plan_progress import find_progress
-lazy from gxsim.analysis.fixes.edits.unsettled import notes_on_unsettled, without_resumed
+lazy from gxsim.analysis.fixes.edits.rollouts import notes_on_unsettled, without_resumed
 lazy from gxsim.analysis.fixes.edits.unsimulated_edits import notes_on_unsimulated_edits
 lazy from gxsim.traffic.traces.backends import update_workers
 

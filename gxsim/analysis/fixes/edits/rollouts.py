@@ -1,8 +1,9 @@
 """Summarise the effects of a rollout: stuck workloads, preempted pods and Service outages."""
 
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from copy import copy
 from dataclasses import dataclass, replace
-from functools import cache, partial
+from functools import cache, cached_property, partial
 from math import inf
 from typing import NamedTuple
 
@@ -11,15 +12,16 @@ from msgspec import structs
 
 from gxsim.analysis.base.runs.runner import SimulationStart
 from gxsim.analysis.base.state.service_status import find_unready_services
+from gxsim.analysis.failures.outage.competition import Competition
 from gxsim.analysis.failures.outage.effects import Effect
 from gxsim.analysis.failures.outage.find_impacts import find_origin, outage_impacts
 from gxsim.analysis.failures.outage.impact import Impact
 from gxsim.analysis.failures.outage.observed_run import ObservedRun
+from gxsim.analysis.failures.outage.races import OrderRuns, try_orders
 from gxsim.analysis.failures.outage.unprobed_starts import find_unprobed_starts
 from gxsim.analysis.fit.placement.place import Placed
 from gxsim.analysis.fit.utilisation.meter import LoadMeter, has_load
 from gxsim.analysis.fit.utilisation.over_time import find_overloads
-from gxsim.analysis.fixes.edits.rollout_orders import RolloutOrders
 from gxsim.analysis.fixes.edits.rollout_result import RolloutInterruption, RolloutResult
 from gxsim.analysis.fixes.edits.rollout_tables import (
     HeldRolloutRow,
@@ -28,7 +30,9 @@ from gxsim.analysis.fixes.edits.rollout_tables import (
     StillWaitingRow,
     UnreadyRolloutRow,
 )
+from gxsim.analysis.fixes.overlay.rebuild import Key
 from gxsim.analysis.inputs.input_summary import pending_pods_table
+from gxsim.analysis.inputs.rollout_notes import STALLED, unsettled_note
 from gxsim.analysis.inputs.rollout_run import (
     APPLY_AT_S,
     PROGRESS_DEADLINE_S,
@@ -40,8 +44,11 @@ from gxsim.kube.kubelet.image_pulls import Images
 from gxsim.kube.kubelet.pod_timing import ASSUMED_START_S
 from gxsim.kube.state import PENDING, pod_workload_key, top_owner
 from gxsim.kube.state.timeline import Timeline
+from gxsim.loader.apply.immutable_fields import RejectedUpdate
 from gxsim.loader.case import Case
-from gxsim.model.base.object_ref import KindAndName
+from gxsim.model.base.notes import GapReason, Note
+from gxsim.model.base.object_ref import KindAndName, ObjectRef
+from gxsim.model.k8s.cluster import explain_held_back
 from gxsim.simulation.dependencies.graph import GROUP, PROVIDER_NAMES, SERVICE, Vertex, service_vertex
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import Outage, OutageKind, find_outages, outage_candidates
@@ -370,3 +377,62 @@ def loses_control_plane(before: Placed, after: Placed) -> bool:
         if is_lost([old.nodes[node].name for node in member_nodes(old, group)], group.outside, needs_majority=True):
             return True
     return is_lost(model.control_plane.servers, model.control_plane.servers_outside, needs_majority=False)
+
+
+class RolloutOrders:
+    """The orders of the rollout of *case* that began at *start* and recorded *timeline*. They run on first use."""
+
+    def __init__(self, case: Case, start: SimulationStart, removed_nodes: Sequence[str], timeline: Timeline):
+        self.start, self._case, self._removed_nodes, self._timeline = start, case, removed_nodes, timeline
+
+    @cached_property
+    def can_preempt(self) -> bool:
+        """True if a new pod may preempt another one. Only then can an order take down a bystander."""
+        return Competition(self.start, self._timeline, APPLY_AT_S).can_preempt
+
+    @cached_property
+    def runs(self) -> OrderRuns:
+        case, removed_nodes = self._case, self._removed_nodes
+
+        def rerun(start: SimulationStart) -> Timeline:
+            return ManifestRollout(case, start, removed_nodes).timeline
+
+        return try_orders(self.start, self._timeline, rerun, from_s=APPLY_AT_S, draining=removed_nodes)
+
+    def with_runs(self, runs: OrderRuns) -> RolloutOrders:
+        """Return a copy that takes over *runs*, which include the order of this rollout."""
+        clone = copy(self)
+        clone.runs = replace(runs, shown=self.start.case.pod_order)
+        return clone
+
+
+def notes_on_unsettled(
+    steps: Sequence[RolloutResult], placed: Placed, rejected: Mapping[Key, RejectedUpdate], *, with_unstarted: bool
+) -> Iterator[Note]:
+    """Yield a note on each object that the *steps* have not fully changed in the final cluster *placed*.
+
+    An answer about the cluster that such edits leave is never OK.
+    """
+    for key in rejected:
+        yield unsettled_note(key, GapReason.UNFINISHED_CHANGE, "the API server rejects it")
+    held = {row.workload.key for step in steps for row in step.held}
+    for workload in placed.state.cluster.workloads:
+        if workload.full_key in held and (why := explain_held_back(workload)):
+            yield unsettled_note(workload.full_key, GapReason.UNFINISHED_CHANGE, why)
+    is_stuck = {row.workload: row.stuck for step in steps for row in step.unready}
+    degraded = find_degraded_workloads(placed) if is_stuck else set()
+    for name in sorted(degraded.intersection(is_stuck), key=str):
+        if is_stuck[name]:
+            yield unsettled_note(name.key, GapReason.UNFINISHED_CHANGE, STALLED)
+        elif with_unstarted:
+            yield unsettled_note(name.key, GapReason.UNSTARTED_PODS, "they are Pending, rejected or unready")
+
+
+def without_resumed(notes: Iterable[Note], placed: Placed) -> Iterator[Note]:
+    """Yield *notes* without those on earlier stalled rollouts that have finished in *placed*."""
+    for note in notes:
+        if note.gap and note.gap.cause == STALLED:
+            degraded = {ObjectRef(*workload.key) for workload in find_degraded_workloads(placed)}
+            if degraded.isdisjoint(note.gap.objects):
+                continue
+        yield note

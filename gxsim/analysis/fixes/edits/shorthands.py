@@ -20,7 +20,6 @@ from gxsim.analysis.base.runs.runner import SimulationStart
 from gxsim.analysis.base.stage import MigrationStage
 from gxsim.analysis.fixes.edits.documents import merge_documents
 from gxsim.analysis.fixes.overlay.state_overlay import overlay_on_state
-from gxsim.analysis.fixes.overlay.workload_documents import find_workload_document, list_own_labels
 from gxsim.analysis.fixes.remediation.control_plane import (
     ControlPlaneLayout,
     apply_control_plane_layout,
@@ -45,7 +44,7 @@ from gxsim.analysis.fixes.remediation.patches import (
     shorten_eviction,
 )
 from gxsim.analysis.fixes.remediation.remedy import Remedy
-from gxsim.analysis.fixes.remediation.remedy_edits import edit_for_remedy
+from gxsim.analysis.fixes.remediation.remedy_edits import edit_for_remedy, find_workload_document, list_own_labels
 from gxsim.analysis.fixes.remediation.remedy_finder import RemedyFinder
 from gxsim.analysis.fixes.remediation.rewind import FAILURE_TAINTS, restore_nodes
 from gxsim.analysis.fixes.remediation.volume_moves import find_destination_nodes, move_pod_and_volumes

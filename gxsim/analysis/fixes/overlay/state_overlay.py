@@ -1,18 +1,20 @@
 """Turn a placed state into a snapshot, with changed manifests applied to it. Nothing is simulated."""
 
-from collections.abc import Container, Iterator
+from collections.abc import Container, Iterator, Mapping, Sequence
 from dataclasses import fields, replace
 from typing import Any
 
 import numpy as np
 
 from gxsim.analysis.fit.placement.place import Placed
+from gxsim.kube.apiserver.admission_context import object_name, object_namespace
 from gxsim.kube.controllers.admission.new_defaults import defaulting_context, is_equal_ignoring_defaults
 from gxsim.kube.controllers.admission.node_name import selects_node
 from gxsim.kube.state import NO_OWNER, PENDING, ClusterState, pod_top_owners
 from gxsim.loader.apply.inferred_workloads import infer_running_versions
 from gxsim.loader.apply.storage_classes import with_retroactive_default
 from gxsim.loader.case import Case
+from gxsim.loader.files.documents import Document
 from gxsim.loader.operators.detection import with_current_settings
 from gxsim.model.base.notes import NOT_MODELLED, Gap, GapReason, Note
 from gxsim.model.base.object_ref import ObjectRef
@@ -20,8 +22,10 @@ from gxsim.model.k8s.cluster import Cluster, Workload, explain_held_back
 from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.pod import OwnerReference, Pod
 from gxsim.simulation.storage.volume_expansion import expand_volume
+from gxsim.util.nested_fields import mapping_at
 
 Key = tuple[str, str, str]  # kind, namespace, name
+PodLabels = Mapping[str, Mapping[str, str | None]]  # by the key of the pod; None removes a label
 
 
 def as_snapshot_case(placed: Placed) -> Case:
@@ -198,3 +202,27 @@ def _to_snapshot_pod(state: ClusterState, row: int, pod: Pod | None) -> Pod | No
     owner, template = state.owners[state.pod_owner[row]], state.template_of(row)
     reference = OwnerReference(kind=owner.kind, name=owner.name)
     return Pod(name=state.pod_names[row], template=template, owner=reference, **running)
+
+
+def find_edited_labels(before: Sequence[Document], after: Sequence[Document]) -> PodLabels:
+    """Return the labels that differ between the documents of each Pod that both sides have."""
+    edited = {document for document in {*before} ^ {*after} if document.kind == "Pod"}
+    originals = {document.identity: document for document in before if document in edited}
+    labels = {}
+    for document in after:
+        if document in edited and (original := originals.get(document.identity)):
+            old, new = (mapping_at(side.value, "metadata", "labels") for side in (original, document))
+            key = f"{object_namespace(document.value)}/{object_name(document.value)}"
+            labels[key] = {name: new.get(name) for name in {**old, **new} if old.get(name) != new.get(name)}
+    return labels
+
+
+def relabel_pods(cluster: Cluster, labels: PodLabels) -> Cluster:
+    """Give the pods of *cluster* the edited *labels*, as ``kubectl label`` does. They keep all their other labels."""
+    pods = []
+    for pod in cluster.pods:
+        if edited := labels.get(pod.key):
+            merged = {name: value for name, value in {**pod.template.labels, **edited}.items() if value is not None}
+            pod = replace(pod, template=replace(pod.template, labels=merged))
+        pods.append(pod)
+    return replace(cluster, pods=tuple(pods))

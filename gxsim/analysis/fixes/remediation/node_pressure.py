@@ -1,4 +1,4 @@
-"""Propose what relieves a node that reports pressure, or is nearly out of memory.
+"""Propose what relieves a node that reports pressure or is nearly out of memory, and name the neighbour to move.
 
 Kubernetes restores the taint of a condition, so neither a toleration nor its removal helps, and a new node leaves the
 cause in place.
@@ -7,11 +7,12 @@ cause in place.
 from collections.abc import Collection
 from dataclasses import replace
 from math import ceil
+from typing import NamedTuple
 
+from gxsim.analysis.fit.displaced_pods import is_pinned_to_nodes
 from gxsim.analysis.fit.placement.memory_pressure import MemoryOverrun
 from gxsim.analysis.fit.placement.replacement_fit import ReplacementFit
 from gxsim.analysis.fixes.remediation.changes import set_field
-from gxsim.analysis.fixes.remediation.neighbours import find_neighbour
 from gxsim.analysis.fixes.remediation.proposal import Proposal
 from gxsim.analysis.fixes.remediation.remedy import Remedy
 from gxsim.analysis.fixes.remediation.safety import check_replaceable
@@ -20,16 +21,17 @@ from gxsim.kube.kubelet.pressure import DISK_PRESSURE
 from gxsim.kube.kubelet.storage_limits import STORAGE
 from gxsim.kube.scheduler import SchedulerProfile
 from gxsim.kube.scheduler.plugins.taint_toleration import first_untolerated
-from gxsim.kube.state import MEMORY, ClusterState
+from gxsim.kube.state import CPU, MEMORY, ClusterState, pod_workload_key
 from gxsim.kube.state.ownership import pod_workload
 from gxsim.kube.state.selection import pods_on_nodes
+from gxsim.kube.state.usage import PodUsage
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.conditions import BY_TAINT, NODE, BadCondition
 from gxsim.model.k8s.fit_error import Constraint, FitError
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.spec.model import Model
 from gxsim.util.sentences import NamedNode, Sentence
-from gxsim.util.units import listed
+from gxsim.util.units import human_bytes, human_cpu, listed
 
 MAX_SUSPECTS = 2
 MIB = 2**20
@@ -106,3 +108,44 @@ def propose_higher_request(
         return proposal
     path = f"spec.template.spec.containers[{container.name}].resources.requests.memory"
     return replace(proposal, edits=(set_field(ObjectRef(*workload.full_key), path, details["request"]),))
+
+
+class Neighbour(NamedTuple):
+    """A pod of *workload* that has *requested* so much of a *resource*, and has *used* so much if that is known."""
+
+    workload: str
+    resource: int
+    requested: float
+    used: float | None
+    can_move: bool
+
+    @property
+    def unused(self) -> float:
+        return 0.0 if self.used is None else max(0.0, self.requested - self.used)
+
+    def __str__(self) -> str:
+        noun, amount = ("CPU", human_cpu) if self.resource == CPU else ("memory", human_bytes)
+        action = "shrink"
+        if self.can_move:
+            action = "move or shrink" if self.unused else "move"
+        usage = "" if self.used is None else f" and uses {amount(self.used)}"
+        return f"{action} {self.workload}, which requests {amount(self.requested)} of {noun}{usage}"
+
+
+def find_neighbour(state: ClusterState, model: Model, node: int, name: str, template: PodTemplate) -> Neighbour | None:
+    """Return the pod on *node* whose requests could free what a pod of *template* lacks there, if any pod's could.
+
+    The pods of the workload *name* are left out. One that could give it up unused comes first, then the largest.
+    """
+    lacking = state.request_vector(template, template.requests) - (state.allocatable[node] - state.requested[node])
+    resource = MEMORY if lacking[MEMORY] > 0 else CPU
+    usage, neighbours = PodUsage(model.usage), []
+    for pod in pods_on_nodes(state, [node]) if lacking[resource] > 0 else ():
+        used = None
+        if entry := usage.for_pod(state, pod):
+            used = entry.cpu_milli if resource == CPU else usage.peak_memory_bytes(state, [pod])
+        requested, can_move = float(state.requests_of(pod)[resource]), not is_pinned_to_nodes(state, pod, [node])
+        neighbour = Neighbour(pod_workload_key(state, pod), resource, requested, used, can_move)
+        if neighbour.workload != name and (requested if can_move else neighbour.unused) >= lacking[resource]:
+            neighbours.append(neighbour)
+    return max(neighbours, key=lambda item: (item.unused >= lacking[resource], item.requested), default=None)

@@ -8,12 +8,13 @@ from typing import Any
 
 from gxsim.analysis.fixes.overlay.deletions import delete_objects
 from gxsim.analysis.fixes.overlay.resource_edits import build_resource, react_to_edit, resource_key
-from gxsim.analysis.fixes.overlay.workload_documents import find_workload_document
 from gxsim.analysis.fixes.remediation.known_remedies import KnownRemedy
 from gxsim.analysis.inputs.edit import WITH_SOURCE, Documents
+from gxsim.kube.controllers.common.names import CONTROLLER_LABELS
 from gxsim.loader.files.documents import Document
 from gxsim.loader.operators.documents import read_profiles
 from gxsim.loader.scenario.field_paths import parse_field_path, with_field
+from gxsim.model.k8s.cluster import Workload
 from gxsim.model.k8s.pod import STORE_ANNOTATION
 from gxsim.util.nested_fields import text_at
 
@@ -62,3 +63,23 @@ def _with_document(documents: Documents, old: Document | None, new: Document) ->
     if old not in documents:
         return [*documents, new]
     return [new if document is old else document for document in documents]
+
+
+def find_workload_document(documents: Documents, workload: Workload) -> Document:
+    """Return the last document of *workload*. If a snapshot has only its pods, build one."""
+    for document in reversed(documents):
+        if document.identity and document.identity[1:] == workload.full_key:
+            return document
+    template = workload.template
+    spec = {
+        "replicas": workload.replicas,
+        "selector": {"matchLabels": dict(template.labels)},
+        "template": {"metadata": {"labels": dict(template.labels)}, "spec": template.manifest["spec"]},
+    }
+    metadata = {"name": workload.name, "namespace": workload.namespace}
+    return Document({"apiVersion": "apps/v1", "kind": workload.kind, "metadata": metadata, "spec": spec}, WITH_SOURCE)
+
+
+def list_own_labels(workload: Workload) -> dict[str, str]:
+    """Return the labels of the pods of *workload*, without those that its controller adds."""
+    return {key: value for key, value in workload.template.labels.items() if key not in CONTROLLER_LABELS}

@@ -16,8 +16,7 @@ from gxsim.analysis.fit.placement.blocker_labels import describe_blockers, resou
 from gxsim.analysis.fixes.remediation.causes import Confined, Unschedulable
 from gxsim.analysis.fixes.remediation.changes import list_changes
 from gxsim.analysis.fixes.remediation.fixes import Shorthand, Shorthands, target_of
-from gxsim.analysis.fixes.remediation.neighbours import find_neighbour
-from gxsim.analysis.fixes.remediation.node_pressure import find_pressure, propose_for_condition
+from gxsim.analysis.fixes.remediation.node_pressure import find_neighbour, find_pressure, propose_for_condition
 from gxsim.analysis.fixes.remediation.pool_limits import find_refusal_at_limit, is_in_pool, propose_pool_limits
 from gxsim.analysis.fixes.remediation.proposal import Proposal
 from gxsim.analysis.fixes.remediation.remedy import Remedy

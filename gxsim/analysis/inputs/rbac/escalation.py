@@ -19,12 +19,12 @@ from typing import NamedTuple
 from gxsim.analysis.inputs.rbac import privileges
 from gxsim.analysis.inputs.rbac.accounts import known_accounts
 from gxsim.analysis.inputs.rbac.add_ons import needs_host_access
-from gxsim.analysis.inputs.rbac.alternatives import Alternatives
 from gxsim.analysis.inputs.rbac.authorizer import Grant, Permissions
 from gxsim.analysis.inputs.rbac.host_access import HostAccess
 from gxsim.analysis.inputs.rbac.named_objects import REVISION, WorkloadObjectIndex
 from gxsim.analysis.inputs.rbac.pod_groups import SYSTEM_NAMESPACE, WorkloadPods
 from gxsim.analysis.inputs.rbac.privileges import (
+    Alternatives,
     CombinedGrants,
     GrantIndex,
     combine_grants,

@@ -9,7 +9,6 @@ from dataclasses import replace
 from functools import cache, lru_cache
 from typing import NamedTuple
 
-from gxsim.analysis.inputs.rbac.alternatives import Alternatives
 from gxsim.analysis.inputs.rbac.authorizer import Grant
 from gxsim.analysis.inputs.rbac.pod_groups import SYSTEM_NAMESPACE
 from gxsim.loader.files.documents import Document
@@ -382,3 +381,26 @@ def is_openshift_grant(grant: Grant, binding: Document) -> bool:
     if not (grant.subject.namespace.startswith(OPENSHIFT_PREFIX) and binding.is_live):
         return False
     return not (has_apply_marks(binding.value) or ADMIN_BINDING_BY_OC.fullmatch(grant.binding.name))
+
+
+class Alternatives:
+    """Decide, in the order of the search, which ways to each outcome an escalation path or its fix can need.
+
+    Steps of several requests try every combination of grants, so a subject that can add itself to hundreds of bindings
+    has millions of equivalent steps. A search takes the first way that remains, and a fix removes one subject from one
+    binding. A later way therefore matters only if some fix removes all earlier ways, but not this one.
+    """
+
+    def __init__(self) -> None:
+        self._shared_sources: dict[Hashable, set[Hashable]] = {}  # by outcome: what all its needed ways depend on
+
+    def add(self, outcome: Hashable, sources: Collection[Hashable]) -> bool:
+        """Record a way to *outcome* that depends on all of *sources*, and return True if it is needed."""
+        shared = self._shared_sources.get(outcome)
+        if shared is None:
+            self._shared_sources[outcome] = set(sources)
+            return True
+        if shared.issubset(sources):
+            return False
+        shared.intersection_update(sources)
+        return True

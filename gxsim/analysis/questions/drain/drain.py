@@ -48,6 +48,7 @@ from gxsim.analysis.questions.drain.blockers import (
     predict_obstacles,
     with_scheduling_fixes,
 )
+from gxsim.analysis.questions.drain.causes import find_pool_name, with_pool_causes
 from gxsim.analysis.questions.drain.drain_plan import (
     DrainPlan,
     build_drain_plan,
@@ -62,7 +63,6 @@ from gxsim.analysis.questions.drain.drain_run import (
     simulate_fixed_duration_s,
     simulate_uncordon,
 )
-from gxsim.analysis.questions.drain.drained_pools import find_pool_name, with_pool_causes
 from gxsim.analysis.questions.drain.evictions import (
     NOT_ON_UNCORDON,
     EvictionRow,

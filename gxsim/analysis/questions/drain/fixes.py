@@ -26,9 +26,8 @@ from gxsim.analysis.fixes.advice.lazy_fixes import LazyFixes
 from gxsim.analysis.fixes.advice.risk_fixes import RiskFixes
 from gxsim.analysis.fixes.advice.try_fix import TrialBudget, choose_budget
 from gxsim.analysis.fixes.remediation.causes import Unavailability
-from gxsim.analysis.questions.drain.causes import find_cause_of_blockage
+from gxsim.analysis.questions.drain.causes import find_cause_of_blockage, propose_for_drained_pool
 from gxsim.analysis.questions.drain.drain_plan import DrainPlan
-from gxsim.analysis.questions.drain.drained_pools import propose_for_drained_pool
 from gxsim.analysis.questions.drain.upgrade_plan import UpgradePlan, propose_for_upgrade
 from gxsim.model.base.object_ref import CLUSTER
 from gxsim.simulation.dependencies.graph import ENTRY

@@ -35,7 +35,7 @@ from gxsim.analysis.inputs.gaps.external_controllers import workloads_on_nodes
 from gxsim.analysis.inputs.input_summary import SingleRun, get_summary
 from gxsim.analysis.inputs.missing_kinds import add_missing_kind_notes
 from gxsim.analysis.questions.drain.blockers import OBSTACLES, Obstacle
-from gxsim.analysis.questions.drain.drained_pools import find_pool_name
+from gxsim.analysis.questions.drain.causes import find_pool_name
 from gxsim.analysis.questions.drain.evictions import find_evicted_pods
 from gxsim.analysis.questions.drain.fixes import with_drain_fixes
 from gxsim.analysis.questions.drain.impacts import observe_drains

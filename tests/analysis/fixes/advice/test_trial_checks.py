@@ -8,8 +8,7 @@ import gxsim
 from gxsim.analysis.base.fix_table import Effort
 from gxsim.analysis.base.runs.runner import SimulationStart
 from gxsim.analysis.failures.outage.effects import Effect
-from gxsim.analysis.fixes.advice.missing_capacity import count_missing_capacity
-from gxsim.analysis.fixes.advice.plan_nodes import find_nodes_for_pods, find_relief_nodes
+from gxsim.analysis.fixes.advice.plan_nodes import count_missing_capacity, find_nodes_for_pods, find_relief_nodes
 from gxsim.analysis.fixes.advice.question import ChangedCluster, Question, TrialReply
 from gxsim.analysis.fixes.advice.trial import Trial
 from gxsim.analysis.fixes.advice.trial_checks import ClusterBefore, ClusterChecks, _as_targets, _count_unready

@@ -1,6 +1,6 @@
 """A way to an outcome is kept only if removing one source can make it the first."""
 
-from gxsim.analysis.inputs.rbac.alternatives import Alternatives
+from gxsim.analysis.inputs.rbac.privileges import Alternatives
 
 
 def needed(*ways):

@@ -9,7 +9,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 import gxsim
-from gxsim.analysis.inputs.rbac.alternatives import Alternatives
+from gxsim.analysis.inputs.rbac.privileges import Alternatives
 from tests.reference.escalation import reaching_admin
 from tests.support.builders import resource
 from tests.support.cases.security import APPROVING, PRIVILEGED, RBAC, binding, deployment, granted, namespace, node
