@@ -78,9 +78,7 @@ ACTIONS = {
     ObjectionCode.DAEMON_SET: "Let the DaemonSet {name} run on more nodes",
     ObjectionCode.JOB: "Make {name} safe to run again after an interruption",
     ObjectionCode.UNSIMULATED_OWNER: "Check that the owner of {name} recreates its pod on another node",
-    ObjectionCode.NO_WORKLOAD: "Add the workload of {name} to the input with -f",
     ObjectionCode.NO_PODS: "Start the pods of {name}",
-    ObjectionCode.POD_SECURITY: "Change the pod template of {name} so that Pod Security {object} admits it",
 }
 
 

@@ -85,8 +85,6 @@ class ObjectionCode(Enum):
     BARE_POD = "no controller replaces a bare Pod; a Deployment would"
     DAEMON_SET = "a DaemonSet has no replicas to add or move"
     JOB = "a second pod of a Job would do its work twice"
-    NO_WORKLOAD = "the input lacks the Deployment, StatefulSet or ReplicaSet of the pods"
-    POD_SECURITY = "Pod Security {} rejects its new pods"
 
 
 class Objection(NamedTuple):
