@@ -3,11 +3,20 @@
 import errno
 import os
 import shutil
-from collections.abc import Collection, Iterable, Mapping
-from contextlib import ExitStack
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 from gxsim.errors import ScenarioError
+
+
+@contextmanager
+def explain_write_errors(subject: Path) -> Iterator[None]:
+    """Turn an OSError within the block into the ScenarioError that *subject* cannot be written."""
+    try:
+        yield
+    except OSError as error:
+        raise ScenarioError(str(subject), f"cannot be written: {error.strerror}") from None
 
 
 def check_folder(folder: Path, subject: Path) -> None:
@@ -15,10 +24,8 @@ def check_folder(folder: Path, subject: Path) -> None:
 
     A missing folder is fine if it can be created.
     """
-    try:
+    with explain_write_errors(subject):
         real = _resolved(folder)
-    except OSError as error:
-        raise ScenarioError(str(subject), f"cannot be written: {error.strerror}") from None
     existing = next(place for place in (real, *real.parents) if place.exists())
     if not (existing.is_dir() and os.access(existing, os.W_OK)):
         problem = f"no write permission in {existing}" if existing.is_dir() else f"{existing.name} is not a folder"
@@ -48,25 +55,21 @@ def write_file(path: Path, content: Iterable[bytes], *, private: bool = False) -
 
     A *private* file is readable only by its owner.
     """
-    try:
+    with explain_write_errors(path):
         path.parent.mkdir(parents=True, exist_ok=True)
         if _is_written_in_place(path):
             with path.open("wb") as file:
                 file.writelines(content)
         else:
             write_files({path: content}, private=[path] if private else ())
-    except OSError as error:
-        raise ScenarioError(str(path), f"cannot be written: {error.strerror}") from None
 
 
 def append_to_file(path: Path, content: bytes) -> None:
     """Append *content* to *path*, creating the file and its folder if needed. Raises ScenarioError on failure."""
-    try:
+    with explain_write_errors(path):
         path.parent.mkdir(parents=True, exist_ok=True)
         with path.open("ab") as file:
             file.write(content)
-    except OSError as error:
-        raise ScenarioError(str(path), f"cannot be written: {error.strerror}") from None
 
 
 def write_files(

@@ -29,11 +29,8 @@ def is_live() -> bool:
 @contextmanager
 def mounted(*files: MemoryFile) -> Iterator[None]:
     """Make *files* readable by name within the block."""
-    token = _mounted.set((*files, *_mounted.get()))
-    try:
+    with _mounted.set((*files, *_mounted.get())):
         yield
-    finally:
-        _mounted.reset(token)
 
 
 def count_mounted() -> int:

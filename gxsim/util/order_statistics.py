@@ -2,6 +2,7 @@
 
 import numpy as np
 from numpy.typing import NDArray
+lazy from scipy.special import gammainc
 
 MIN_SCV = 1e-12  # stands for a constant time
 # Distances from the likely result at which the distribution is evaluated, in standard deviations.
@@ -14,8 +15,6 @@ def kth_shortest(means: NDArray, variances: NDArray, k: int) -> tuple[NDArray, N
     *means* and *variances* are (times, cases). Each time is given the gamma distribution with those moments, which
     includes constant, Erlang and exponential times.
     """
-    from scipy.special import gammainc  # start-up time
-
     centre = np.sort(means, axis=0)[k - 1]
     spread = np.sqrt(variances.max(axis=0))
     below = np.minimum(spread, centre / 4)

@@ -13,7 +13,7 @@ from fnmatch import fnmatchcase
 from pathlib import Path
 
 from gxsim.errors import ScenarioError, raise_all
-from gxsim.util.atomic_write import check_folder, write_files
+from gxsim.util.atomic_write import check_folder, explain_write_errors, write_files
 from gxsim.util.output_record import AFTER, RECORD, UNKNOWN_DIGEST, encode_record, is_unchanged, read_record
 
 MOVE_IT = "choose another output folder, or move it out of the folders that -f reads"
@@ -33,7 +33,7 @@ class OutputFolder:
         an earlier run wrote can be judged. *inputs* are further paths that the run reads.
         """
         check_folder(self.path, self.path)
-        with self._translate_errors():
+        with explain_write_errors(self.path):
             record = read_record(self.path)
             targets = {name for name in names if "*" not in name}
             targets |= {name for name in record if any(fnmatchcase(name, pattern) for pattern in names)}
@@ -47,7 +47,7 @@ class OutputFolder:
         """
         contents = {name: text.encode() for name, text in texts.items()}
         check_folder(self.path, self.path)
-        with self._translate_errors(), _lock_folder(self.path):
+        with explain_write_errors(self.path), _lock_folder(self.path):
             record = read_record(self.path)
             read = self._find_inputs(record, inputs)
             raise_all(self._list_conflicts(contents, record, read))
@@ -105,13 +105,6 @@ class OutputFolder:
         top = Path(os.path.realpath(self.path))
         inputs = {Path(os.path.realpath(path)) for path in (*self.inputs, *more_inputs)} - {top}
         return {name for name in names if top / name in inputs or (top / name).parent in inputs}
-
-    @contextmanager
-    def _translate_errors(self) -> Iterator[None]:
-        try:
-            yield
-        except OSError as error:
-            raise ScenarioError(str(self.path), f"cannot be written: {error.strerror}") from None
 
 
 @contextmanager

@@ -61,21 +61,15 @@ def watch_steps() -> Iterator[Callable[[], ProgressStep]]:
             return replace(shown, subject=f"{shown.subject} ({attempt})".lstrip())
         return shown
 
-    token = _open_steps.set(steps)
-    try:
+    with _open_steps.set(steps):
         yield current
-    finally:
-        _open_steps.reset(token)
 
 
 @contextmanager
 def watch_verdict(on_verdict: Callable[[Any], None]) -> Iterator[None]:
     """Call *on_verdict* with the first result that is announced within the block."""
-    token = _on_verdict.set(on_verdict)
-    try:
+    with _on_verdict.set(on_verdict):
         yield
-    finally:
-        _on_verdict.reset(token)
 
 
 def announce_verdict(build_result: Callable[[], object]) -> None:

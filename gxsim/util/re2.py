@@ -4,6 +4,8 @@ import re
 from functools import cache
 from typing import cast
 
+lazy import re2
+
 _GROUP_REFERENCE = re.compile(r"\$(?:\$|(\w+)|\{(\w+)\})")
 _MAX_MEMORY_BYTES = 128 << 20  # per pattern: maxSize in Go's regexp/syntax/parse.go
 
@@ -14,8 +16,6 @@ def compiled(expression: str, dot_matches_newline: bool) -> re.Pattern[str]:
 
     The result is a google-re2 pattern, which has the matching methods of ``re.Pattern``.
     """
-    import re2  # start-up time
-
     options = re2.Options()
     options.dot_nl = dot_matches_newline
     options.max_mem = _MAX_MEMORY_BYTES

@@ -134,31 +134,20 @@ def _has_pod_level_resources(template: PodTemplate) -> bool:
 
 def _without_pod_level(cluster: Cluster) -> Cluster:
     """Drop pod-level resources (dropDisabledPodLevelResources in kubernetes pkg/api/pod/util.go)."""
-    notes = [
-        *(
-            _no_effect_note(f"{w.kind} {w.key}", POD_LEVEL_REASON, w.source)
-            for w in cluster.workloads
-            if _has_pod_level_resources(w.template)
-        ),
-        *(
-            _no_effect_note(f"Pod {pod.key}", POD_LEVEL_REASON, pod.source)
-            for pod in cluster.pods
-            if _has_pod_level_resources(pod.template)
-        ),
-    ]
+    workloads, pods, notes = [], [], []
+    for workload in cluster.workloads:
+        if _has_pod_level_resources(workload.template):
+            notes.append(_no_effect_note(f"{workload.kind} {workload.key}", POD_LEVEL_REASON, workload.source))
+            workload = _workload_without_pod_level(workload)
+        workloads.append(workload)
+    for pod in cluster.pods:
+        if _has_pod_level_resources(pod.template):
+            notes.append(_no_effect_note(f"Pod {pod.key}", POD_LEVEL_REASON, pod.source))
+            pod = replace(pod, template=_template_without_pod_level(pod.template))
+        pods.append(pod)
     if not notes:
         return cluster
-    return replace(
-        cluster,
-        workloads=tuple(
-            _workload_without_pod_level(w) if _has_pod_level_resources(w.template) else w for w in cluster.workloads
-        ),
-        pods=tuple(
-            replace(p, template=_template_without_pod_level(p.template)) if _has_pod_level_resources(p.template) else p
-            for p in cluster.pods
-        ),
-        notes=(*cluster.notes, *notes),
-    )
+    return replace(cluster, workloads=tuple(workloads), pods=tuple(pods), notes=(*cluster.notes, *notes))
 
 
 def _workload_without_pod_level(workload: Workload) -> Workload:

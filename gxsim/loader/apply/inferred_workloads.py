@@ -4,7 +4,7 @@ Also note the placement fields that admission is assumed to have added to those 
 """
 
 from collections import defaultdict
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 
 from gxsim.loader.objects.pod_owners import HASH_LABEL, REVISION_LABEL, Key, workload_key
@@ -113,15 +113,11 @@ def _pods_by_workload(cluster: Cluster, workloads: Sequence[Workload]) -> dict[K
     parents = {workload.full_key: workload.owner_key for workload in owned}
     by_workload = defaultdict[Key, list[Pod]](list)
     for pod in cluster.pods:
-        if not pod.uid or pod.phase in TERMINAL_PHASES or pod.terminating:
+        owner = pod.owner_key
+        if owner is None or not pod.uid or pod.phase in TERMINAL_PHASES or pod.terminating:
             continue
-        key = pod.owner_key if pod.owner_key in known else stand_ins.get(pod.owner_key) or _workload_key(pod, parents)
+        template_hash = pod.template.labels.get(HASH_LABEL, "")
+        key = owner if owner in known else stand_ins.get(owner) or workload_key(owner, template_hash, parents)
         if key in known:
             by_workload[key].append(pod)
     return by_workload
-
-
-def _workload_key(pod: Pod, parents: Mapping[Key, Key | None]) -> Key | None:
-    """Return the key of the top-level workload of *pod*, or None for a bare pod."""
-    owner = pod.owner_key
-    return owner and workload_key(owner, pod.template.labels.get(HASH_LABEL, ""), parents)

@@ -5,6 +5,7 @@ is left out with a note. An error is raised only if leaving it out would make th
 Node. Live objects are not validated again, because their own server already admitted them.
 """
 
+from collections import defaultdict
 from collections.abc import Iterable
 from dataclasses import replace
 from itertools import filterfalse
@@ -187,8 +188,7 @@ def _build_uncached(documents: list[Document], overlays: list[Document], flaws: 
         flaws.reject(document, explain_read_error(without_written(obj), error), needed=obj["kind"] == "Node")
 
     result = assemble_cluster([_decoded_or_located(document, obj) for document, obj in objects], leave_out)
-    result = _with_fixing_charts(_with_denials(result, denials), documents)
-    result = _with_recreating_tools(result, documents)
+    result = _with_deploy_facts(result, denials, documents)
     check_size(result)
     result = with_metrics(result, metrics, flaws)
     flaws.raise_if_nothing_left(len(objects))
@@ -239,38 +239,22 @@ def _from_manifests(applied: Applied, replaced: Applied) -> Applied:
     return {key: entry for key, entry in applied.items() if not entry[0].is_live or (replaced and key in replaced)}
 
 
-def _with_denials(loaded: Cluster, denials: dict[Identity, Denial]) -> Cluster:
-    """Return the cluster with each admission denial recorded on its workload's pod template."""
-    reasons = {key[1:]: denial for key, denial in denials.items()}
-    workloads = []
-    for owner in loaded.workloads:
-        if owner.full_key in reasons:
-            owner = replace(owner, template=replace(owner.template, refusal=reasons[owner.full_key]))
-        workloads.append(owner)
-    return replace(loaded, workloads=tuple(workloads))
-
-
-def _with_fixing_charts(loaded: Cluster, documents: Iterable[Document]) -> Cluster:
-    """Return the cluster with the chart recorded on each workload that it fixes at one replica."""
-    manifests = (document for document in documents if not document.is_live and document.kind in WORKLOADS)
-    charts = {
-        document.identity[1:]: chart for document in manifests if document.identity and (chart := document.fixing_chart)
-    }
-    if not charts:
-        return loaded
-    workloads = (replace(owner, fixing_chart=charts.get(owner.full_key, "")) for owner in loaded.workloads)
-    return replace(loaded, workloads=tuple(workloads))
-
-
-def _with_recreating_tools(loaded: Cluster, documents: Iterable[Document]) -> Cluster:
-    """Return the cluster with the tool recorded on each workload that it recreates on every update."""
-    tools = {}
+def _with_deploy_facts(loaded: Cluster, denials: dict[Identity, Denial], documents: Iterable[Document]) -> Cluster:
+    """Record on each workload its admission denial, the chart that fixes its replicas, and what recreates it."""
+    changes = defaultdict[tuple[str, str, str], dict[str, Any]](dict)
     for document in documents:
-        if not document.is_live and document.kind in POD_REPLACING_KINDS and document.identity:
-            tools[document.identity[1:]] = always_recreating_tool(document)
-    if not any(tools.values()):
-        return loaded
-    workloads = (replace(owner, recreated_by=tools.get(owner.full_key, "")) for owner in loaded.workloads)
+        if not document.is_live and document.kind in WORKLOADS and document.identity:
+            if chart := document.fixing_chart:
+                changes[document.identity[1:]]["fixing_chart"] = chart
+            if document.kind in POD_REPLACING_KINDS:
+                changes[document.identity[1:]]["recreated_by"] = always_recreating_tool(document)
+    refusals = {key[1:]: denial for key, denial in denials.items()}
+    workloads = []
+    for workload in loaded.workloads:
+        if denial := refusals.get(workload.full_key):
+            workload = replace(workload, template=replace(workload.template, refusal=denial))
+        fields = changes[workload.full_key]
+        workloads.append(replace(workload, **fields) if any(fields.values()) else workload)
     return replace(loaded, workloads=tuple(workloads))
 
 

@@ -16,6 +16,7 @@ from gxsim.loader.objects.objects import READ_ERRORS
 from gxsim.loader.objects.precedence import is_from_server
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.k8s.node import K3S_ARGUMENTS
+from gxsim.util.nested_fields import text_at
 
 Object = Mapping[str, Any]
 Applied = dict[Identity, tuple[Document, dict[str, Any]]]
@@ -126,7 +127,7 @@ def _is_default_load_balancer(service: Object) -> bool:
 
 
 def _is_k3s(node: Object) -> bool:
-    return "+k3s" in str(((node.get("status") or {}).get("nodeInfo") or {}).get("kubeletVersion") or "")
+    return "+k3s" in text_at(node, "status", "nodeInfo", "kubeletVersion")
 
 
 def _is_disabled(nodes: Iterable[Object]) -> bool:

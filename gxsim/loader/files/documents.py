@@ -22,7 +22,7 @@ from gxsim.loader.files.live_pods import DecodedPod
 from gxsim.loader.files.live_releases import find_live_release
 from gxsim.model.base.origin import Origin, OwningRelease, SourceKind
 from gxsim.model.k8s.snapshot_header import SnapshotHeader
-from gxsim.util.nested_fields import field_at
+from gxsim.util.nested_fields import field_at, mapping_at
 lazy from gxsim.loader.files.yaml_parts import as_document
 lazy from gxsim.loader.files.yaml_values import child, compose_node
 
@@ -288,8 +288,7 @@ def describe_document(document: Document) -> str:
     value = document.value
     if not isinstance(value, dict):
         return "document"
-    metadata = value.get("metadata")
-    metadata = metadata if isinstance(metadata, dict) else {}
+    metadata = mapping_at(value, "metadata")
     name = metadata.get("name") or metadata.get("generateName") or ""
     namespace = metadata.get("namespace")
     prefix = f"{namespace}/" if namespace and name else ""
@@ -300,45 +299,29 @@ def count_json_lines_before(text: str, path: Sequence[str | int]) -> int:
     """Count the newlines before the field at *path* in a JSON text, or before its nearest existing parent."""
     offset = begin = 0
     for step in path:
-        field = _find_key(text, offset, step) if isinstance(step, str) else _find_item(text, offset, step)
-        if field is None:
+        members = _locate_members(text, offset)
+        if step not in members:
             break
-        begin, offset = field
+        begin, offset = members[step]
     return text.count("\n", 0, begin)
 
 
-def _find_key(text: str, offset: int, key: str) -> tuple[int, int] | None:
-    """Return the offsets of *key* and its value in the JSON object at *offset*, or None."""
-    if text[offset] != "{":
-        return None
-    position, offset = None, _skip_whitespace(text, offset + 1)
-    while text[offset] == '"':
-        name, end = _DECODER.raw_decode(text, offset)
-        value = _skip_whitespace(text, _skip_whitespace(text, end) + 1)
-        if name == key:
-            position = offset, value  # the last duplicate wins
-        _, end = _DECODER.raw_decode(text, value)
-        offset = _skip_whitespace(text, end)
-        if text[offset] != ",":
+def _locate_members(text: str, offset: int) -> dict[str | int, tuple[int, int]]:
+    """Map each key or index of the JSON value at *offset* to the offsets of that member and of its value."""
+    members: dict[str | int, tuple[int, int]] = {}
+    is_object = text[offset] == "{"
+    while text[offset] in "{[,":
+        begin = offset = _skip_whitespace(text, offset + 1)
+        if text[offset] in "}]":
             break
-        offset = _skip_whitespace(text, offset + 1)
-    return position
-
-
-def _find_item(text: str, offset: int, index: int) -> tuple[int, int] | None:
-    """Return the offset of item *index* in the JSON array at *offset*, twice to match ``_find_key``, or None."""
-    if text[offset] != "[":
-        return None
-    offset = _skip_whitespace(text, offset + 1)
-    for _ in range(index):
-        if text[offset] == "]":
-            return None
+        step = len(members)
+        if is_object:
+            step, end = _DECODER.raw_decode(text, offset)
+            offset = _skip_whitespace(text, _skip_whitespace(text, end) + 1)
+        members[step] = begin, offset  # the last duplicate wins
         _, end = _DECODER.raw_decode(text, offset)
         offset = _skip_whitespace(text, end)
-        if text[offset] != ",":
-            return None
-        offset = _skip_whitespace(text, offset + 1)
-    return None if text[offset] == "]" else (offset, offset)
+    return members
 
 
 def _skip_whitespace(text: str, offset: int) -> int:

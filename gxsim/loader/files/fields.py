@@ -3,12 +3,10 @@
 msgspec decodes all other files. It cannot be used here, because it knows neither the units in field names nor the
 alternative spellings, bounds and suggestions that the declarations provide.
 
-msgspec cannot express the units, aliases, bounds and suggestions of those declarations.
 """
 
 import dataclasses
 import math
-import types
 import typing
 from collections.abc import Collection, Iterable, Mapping
 from difflib import get_close_matches
@@ -21,6 +19,7 @@ from gxsim.loader.files.cache import cache_for
 from gxsim.loader.files.documents import Document
 from gxsim.model.base.fields import unit_of, yaml_name
 from gxsim.model.spec.expectation import CitedExpectation, Expectation
+from gxsim.util.nested_fields import field_at
 from gxsim.util.units import (
     AmbiguousValueError,
     bytes_per_s,
@@ -75,7 +74,7 @@ def read_fields(cls: type, document: Document, path: Path = ()) -> Any:
     Raises ScenarioError with file, line and path for every unknown, missing or invalid field.
     """
     try:
-        return _read_object(cls, _value_at(document, path), document, path)
+        return _read_object(cls, field_at(document.value, *path), document, path)
     except RecursionError:
         raise document.error(path, "nested too deeply") from None
 
@@ -98,13 +97,6 @@ def nearest_name(name: object, known: Collection[str]) -> str:
     return next(iter(get_close_matches(str(name), known, n=1, cutoff=0.6)), "")
 
 
-def _value_at(document: Document, path: Path) -> Any:
-    value = document.value
-    for step in path:
-        value = value[step]
-    return value
-
-
 @cache
 def _declaration(cls: type) -> tuple[dict[str, Any], dict[str, dataclasses.Field]]:
     """Return the type hints of *cls* by Python name, and its fields by YAML name."""
@@ -116,10 +108,8 @@ def _read_object(cls: type, value: Any, document: Document, path: Path) -> Any:
     if (cached := cache_for("fields")) is None:
         return _read_object_uncached(cls, value, document, path)
     if (key := (cls, id(value))) not in cached:
-        cached[key] = (
-            _read_object_uncached(cls, value, document, path),
-            value,
-        )  # keep value alive so that its id is not reused
+        # Keep the value alive, so that its id is not reused.
+        cached[key] = _read_object_uncached(cls, value, document, path), value
     return cached[key][0]
 
 
@@ -176,7 +166,7 @@ def describe_unknown_field(hint: Any, path: Path) -> str:
     if not path:
         return ""
     origin, arguments = typing.get_origin(hint), typing.get_args(hint)
-    if origin in (types.UnionType, typing.Union):
+    if origin is typing.Union:
         return max(describe_unknown_field(argument, path) for argument in arguments)
     if arguments:  # a tuple or a mapping
         return describe_unknown_field(arguments[0 if origin is tuple else -1], path[1:])
@@ -225,7 +215,7 @@ def _read_value(hint: Any, value: Any, field: dataclasses.Field, document: Docum
     if hint in (str, float, int, bool):  # most fields
         return _read_scalar(hint, value, field, document, path)
     origin, arguments = typing.get_origin(hint), typing.get_args(hint)
-    if origin in (types.UnionType, typing.Union):
+    if origin is typing.Union:
         if value is None and type(None) in arguments:
             return None
         return _read_union([a for a in arguments if a is not type(None)], value, field, document, path)

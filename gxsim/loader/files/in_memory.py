@@ -8,14 +8,13 @@ from collections.abc import Callable, Mapping, Sequence
 from datetime import date
 from functools import wraps
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Protocol, TypeGuard
+from typing import Any, Protocol, TypeGuard
+
+lazy import pandas
 
 from gxsim.errors import ScenarioError
 from gxsim.loader.usage_formats.detect import is_usage
 from gxsim.util.memory_files import DICT_PREFIX, MemoryFile, count_mounted, mounted
-
-if TYPE_CHECKING:
-    import pandas
 
 File = str | Path
 Document = File | Mapping[str, Any]
@@ -31,7 +30,7 @@ class Frame(Protocol):
 
 def is_frame(value: object) -> TypeGuard[pandas.DataFrame]:
     """Return True for a DataFrame, without importing pandas, which is slow."""
-    return "pandas" in sys.modules and isinstance(value, sys.modules["pandas"].DataFrame)
+    return "pandas" in sys.modules and isinstance(value, pandas.DataFrame)
 
 
 def is_in_memory(value: object) -> bool:

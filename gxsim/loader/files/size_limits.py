@@ -15,6 +15,7 @@ from gxsim.model.k8s.cluster import Cluster, Workload
 from gxsim.model.spec.model import ConsensusGroup, Model
 from gxsim.model.spec.scenario import Scenario
 from gxsim.model.spec.users import Population
+from gxsim.util.nested_fields import list_at
 
 MAX_NODES, MAX_PODS = 100_000 * LIMIT_FACTOR, 1_000_000 * LIMIT_FACTOR
 MAX_ROWS = 10_000_000 * LIMIT_FACTOR  # per CSV file: one per second for four months
@@ -23,13 +24,11 @@ MAX_STEPS = 10_000 * LIMIT_FACTOR  # across all Workflows of a scenario
 MAX_JOBS = 200_000 * LIMIT_FACTOR  # from CronJobs per run: one per minute for 20 weeks, at about 3 ms each
 MAX_REQUESTS = 2_000_000_000 * LIMIT_FACTOR  # per run: 20,000 per second for a day
 MAX_DAYS = 3_660 * LIMIT_FACTOR  # per run: ten years, over which one Pending pod costs 15 minutes
-MAX_SAMPLED_DAYS = (
-    100_000_000 * LIMIT_FACTOR
-)  # per forecast: 10,000 samples of 27 years, about 2 GB for the bundled cluster
+# Per forecast: 10,000 samples of 27 years, about 2 GB for the bundled cluster.
+MAX_SAMPLED_DAYS = 100_000_000 * LIMIT_FACTOR
 MAX_COMMANDS = 30_000_000 * LIMIT_FACTOR  # per trial of a ledger channel; all are in memory at once
-MAX_MEMBERS = (
-    21 * LIMIT_FACTOR
-)  # per consensus group, about 30 s of elections; etcd advises at most 7 (etcd.io/docs, FAQ)
+# Per consensus group, about 30 s of elections. etcd advises at most 7 (etcd.io/docs, FAQ).
+MAX_MEMBERS = 21 * LIMIT_FACTOR
 DAY_S = 86_400.0
 # retries of a Pending pod: one per 5 minutes (DefaultPodMaxInUnschedulablePodsDuration in kube-scheduler)
 TRIES_PER_DAY = 288
@@ -115,20 +114,15 @@ def check_steps(scenario: Document) -> None:
 
     def count_steps(fault: object) -> int:
         if id(fault) not in counted:  # aliases can repeat one object many times
-            counted[id(fault)] = sum(1 + count_steps(step) for step in _items(fault, "steps"))
+            counted[id(fault)] = sum(1 + count_steps(step) for step in list_at(fault, "steps"))
         return counted[id(fault)]
 
-    for index, fault in enumerate(_items(scenario.value["spec"], "faults")):
+    for index, fault in enumerate(list_at(scenario.value, "spec", "faults")):
         with suppress(RecursionError):  # the decoder rejects it
             steps += count_steps(fault)
         if steps > MAX_STEPS:
             problem = f"brings the total to {steps:,} Workflow steps; gxsim simulates {format_limit(MAX_STEPS)}"
             raise scenario.error(("spec", "faults", index, "steps"), problem)
-
-
-def _items(value: object, name: str) -> list[object]:
-    items = value.get(name) if isinstance(value, dict) else None
-    return items if isinstance(items, list) else []
 
 
 def check_horizon(horizon_s: float, where: str | Argument) -> None:

@@ -4,7 +4,6 @@
 needs a classmethod ``of`` that takes a plain value or raises ValueError.
 """
 
-import types
 from collections.abc import Iterator
 from difflib import get_close_matches
 from functools import cache
@@ -141,16 +140,14 @@ def _struct_fields(plain: Any) -> dict[str, FieldInfo]:
 
 def _unwrap(kind: Any) -> Any:
     """Strip ``Annotated`` and ``| None`` from a type."""
-    if get_origin(kind) is Annotated:
-        return _unwrap(get_args(kind)[0])
-    if get_origin(kind) in (types.UnionType, Union):
+    if get_origin(kind) in (Annotated, Union):
         return _unwrap(get_args(kind)[0])
     return kind
 
 
 def _expected(kind: Any) -> str:
     """Describe the values of the type *kind* for an error message, such as "an integer"."""
-    if get_origin(kind) in (types.UnionType, Union):
+    if get_origin(kind) is Union:
         return _expected(get_args(kind)[0])
     descriptions = (meta.description for meta in getattr(kind, "__metadata__", ()) if isinstance(meta, Meta))
     plain = _unwrap(kind)

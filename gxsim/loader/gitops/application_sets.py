@@ -18,7 +18,7 @@ from gxsim.loader.render.folders import walk_folders
 from gxsim.loader.render.path_patterns import glob_pattern
 from gxsim.loader.render.provenance import RenderedDocument, anchor, sources_of
 from gxsim.loader.render.unrendered import PULL_REQUEST_GENERATOR, CannotRender, UnrenderedCause
-from gxsim.util.nested_fields import field_at, list_at, mapping_at, text_at
+from gxsim.util.nested_fields import field_at, list_at, mapping_at, text_at, walk_leaves
 
 MAX_APPLICATIONS = 5000
 _ACTION = re.compile(r"\{\{-?\s*(.*?)\s*-?\}\}")
@@ -88,7 +88,7 @@ def _merge_parameters(builder: Builder, settings: Object) -> Iterable[Object]:
     merged = dict[tuple[str | None, ...], dict[str, str]]()
     for number, generator in enumerate(list_at(settings, "generators")):
         for parameters in _generate(builder, mapping_at(generator)):
-            flat = dict(_flatten(parameters, ""))
+            flat = _flatten(parameters)
             identity = tuple(map(flat.get, keys))
             if number == 0 and identity in merged:
                 raise CannotRender(UnrenderedCause.RENDER_FAILED, f"the mergeKeys {', '.join(keys)} are not unique")
@@ -148,7 +148,7 @@ def _normalize(name: str) -> str:
 
 def _fill(template: Any, parameters: Object, builder: Builder, *, is_partial: bool = False) -> Any:
     """Substitute *parameters* in all strings of *template*. If *is_partial*, unknown ones are kept for later."""
-    is_go, flat = bool(builder.release.spec.get("goTemplate")), dict(_flatten(parameters, ""))
+    is_go, flat = bool(builder.release.spec.get("goTemplate")), _flatten(parameters)
 
     def expand(action: re.Match[str]) -> str:
         if not is_go:
@@ -170,13 +170,9 @@ def _fill(template: Any, parameters: Object, builder: Builder, *, is_partial: bo
     return fill(template)
 
 
-def _flatten(value: Any, name: str) -> Iterator[tuple[str, str]]:
-    """Yield each scalar of *value* by its dotted path."""
-    if isinstance(value, dict | list):
-        for key, item in value.items() if isinstance(value, dict) else enumerate(value):
-            yield from _flatten(item, f"{name}.{key}" if name else str(key))
-    else:
-        yield name, text_at(value)
+def _flatten(parameters: Object) -> dict[str, str]:
+    """Return each scalar of *parameters* by its dotted path."""
+    return {".".join(map(str, path)): text_at(value) for path, value in walk_leaves(parameters)}
 
 
 def _evaluate(pipeline: str, parameters: dict[str, str]) -> str:

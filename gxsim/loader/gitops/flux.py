@@ -47,7 +47,7 @@ from gxsim.loader.render.tools import kustomize_command, parse_objects, to_json
 from gxsim.loader.render.unrendered import ANYWHERE, CannotRender, RemoteSource, UnrenderedCause, UnrenderedPart
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.base.object_ref import ObjectRef
-from gxsim.util.nested_fields import field_at, list_at, mapping_at, text_at
+from gxsim.util.nested_fields import field_at, list_at, mapping_at, text_at, walk_leaves
 
 SOURCE_KINDS = ("GitRepository", "HelmRepository", "OCIRepository", "HelmChart", "Bucket")
 BOOTSTRAP = "flux-system"  # the name of the source and Kustomization that flux bootstrap creates
@@ -405,18 +405,10 @@ def _read_values(builder: Builder) -> tuple[dict[str, Any], list[str], list[Docu
         else:
             assert holder
             added = next(iter(parse_objects(text or "", Path(holder.file))), {})
-            secret_values.update(_list_texts(added))
+            secret_values.update(leaf for _, leaf in walk_leaves(added) if isinstance(leaf, str))
             values = merge_values(values, added)
             holders.append(holder)
     return merge_values(values, mapping_at(release.spec, "values")), settings, holders, placeholders
-
-
-def _list_texts(value: Any) -> Iterator[str]:
-    if isinstance(value, str):
-        yield value
-    elif isinstance(value, dict | list):
-        for part in value.values() if isinstance(value, dict) else value:
-            yield from _list_texts(part)
 
 
 def _locate_chart(builder: Builder) -> tuple[Path, Checkout, list[Path]]:

@@ -4,7 +4,7 @@ import os
 import re
 import shutil
 from collections.abc import Iterable, Mapping, Sequence
-from contextlib import AbstractContextManager, nullcontext, suppress
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -18,7 +18,7 @@ from gxsim.loader.files.default_namespace import (
     with_declared_scope,
 )
 from gxsim.loader.files.documents import Document
-from gxsim.loader.files.files import SUFFIXES, FolderOverride, current_override, override_folders
+from gxsim.loader.files.files import SUFFIXES, FolderOverride, current_override, override_folders, read_file_head
 from gxsim.loader.files.reader import read_documents
 from gxsim.loader.files.skipped_files import note_skipped_file
 from gxsim.loader.gitops.builder import Builder, RenderContext
@@ -69,10 +69,10 @@ from gxsim.model.base.notes import LOCAL_ACTIONS, NO_EFFECT, Note
 from gxsim.model.base.origin import OwningRelease
 from gxsim.model.spec.suite import SUITE
 from gxsim.util.units import listed
+lazy from gxsim.loader.gitops.secret_values import SecretNames
 
 _WORKLOAD = re.compile(rb"^kind: *(Deployment|StatefulSet|DaemonSet|CronJob|Rollout|HelmRelease)\b", re.MULTILINE)
 _OVERLAYS = "overlays"
-_HEAD_BYTES = 1 << 16
 
 
 @dataclass(slots=True)
@@ -258,7 +258,7 @@ class RenderedInput:
 
     def _is_plain_manifest(self, file: Path) -> bool:
         try:
-            return has_manifest(file) and (b"{{" not in _head(file) or bool(self._context.files.read(file)))
+            return has_manifest(file) and (b"{{" not in read_file_head(file) or bool(self._context.files.read(file)))
         except ScenarioError:
             return False
 
@@ -337,8 +337,6 @@ class RenderedInput:
         values = {value for builder in reconciler.builders.values() for value in builder.secret_values}
         if not values:
             return documents
-        from gxsim.loader.gitops.secret_values import SecretNames  # start-up time
-
         holders = {item: None for item in documents if isinstance(item, RenderedDocument) or item.kind == "Secret"}
         names = SecretNames(values, [*holders], [*earlier, *(item for item in documents if item not in holders)])
         self.unrendered[:] = map(names.replace_in_gap, self.unrendered)
@@ -390,7 +388,7 @@ def _may_deploy_pods(builder: Builder) -> bool:
 def _defines_workload(file: Path) -> bool:
     """Return True if *file* has a workload, or is the Chart.yaml of a chart whose templates have one."""
     files = (file.parent / "templates").rglob("*") if file.name == CHART else [file]
-    return any(_WORKLOAD.search(_head(path)) for path in files)
+    return any(_WORKLOAD.search(read_file_head(path)) for path in files)
 
 
 def _key_of(rendering: Rendering) -> Key:
@@ -439,22 +437,16 @@ def _visible_files(folder: Path) -> list[Path]:
     return [inner / name for inner, names in walk_folders(folder) for name in names if name.endswith(SUFFIXES)]
 
 
-def _head(file: Path) -> bytes:
-    with suppress(OSError), file.open("rb") as stream:
-        return stream.read(_HEAD_BYTES)
-    return b""
-
-
 def _describes_cluster(file: Path) -> bool:
     """Return True for a snapshot, a list of nodes or one of gxsim's own documents, which no release deploys."""
-    head = _head(file) if file.is_file() else b""
+    head = read_file_head(file) if file.is_file() else b""
     return is_export(head) or bool(re.search(rb'apiVersion"?: *"?gxsim/|kind"?: *"?Node(List)?\b"?\s*[,\n]', head))
 
 
 def _is_suite(file: Path) -> bool:
     if file.is_symlink() or is_excluded(file) or not file.is_file():
         return False
-    head = _head(file)
+    head = read_file_head(file)
     return b"gxsim/" in head and bool(re.search(rb"""(?m)^[^#\n]*\bkind"?: *["']?Suite\b""", head))
 
 

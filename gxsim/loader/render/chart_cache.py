@@ -13,6 +13,8 @@ from collections.abc import Callable
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from urllib.parse import unquote, urlsplit
+lazy from http.client import HTTPException
+lazy from urllib.request import Request, urlopen
 
 from gxsim.errors import ScenarioError
 from gxsim.loader.files.cache import cache_for
@@ -190,9 +192,6 @@ def _fetch(source: RemoteSource, folder: Path) -> Path:
 
 def _download(url: str, folder: Path) -> Path:
     """Save the file at *url* in a new folder below *folder*, and return that folder."""
-    from http.client import HTTPException  # start-up time
-    from urllib.request import Request, urlopen
-
     try:
         address = urlsplit(url)
         login, _, host = address.netloc.rpartition("@")

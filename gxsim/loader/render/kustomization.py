@@ -33,6 +33,7 @@ from gxsim.loader.render.tools import digest_files, digest_of, parse_objects, ru
 from gxsim.loader.render.unrendered import CannotRender, RemoteSource, UnrenderedCause, UnrenderedPart
 from gxsim.model.base.notes import Note
 from gxsim.util.graph_search import reachable
+from gxsim.util.nested_fields import list_at
 
 MAX_DEPTH = 32
 HEADER = frozenset({"apiVersion", "kind", "metadata"})
@@ -350,17 +351,13 @@ class _Scanner:
         if is_local:
             self._add_files(chart_files(local, self.tree.checkout))
         kept = {key: entry[key] for key in (*_CHART_SETTINGS, "valuesFile", "additionalValuesFiles") if key in entry}
+        more_values = list_at(kept, "additionalValuesFiles")
         # Helm would read the first as an option, and split the second into several paths.
-        if str(kept.get("releaseName")).startswith("-") or any("," in str(file) for file in _more_values(kept)):
+        if str(kept.get("releaseName")).startswith("-") or any("," in str(file) for file in more_values):
             raise UnsafeInput(str(self.file), f"invalid releaseName or additionalValuesFiles for chart {remote.chart}")
         for key in ("valuesfile", "additionalvaluesfiles"):
             kept = _rewrite(kept, (key,), self._add_file)
         return {"name": name, **kept}
-
-
-def _more_values(entry: Mapping[str, Any]) -> list[Any]:
-    files = entry.get("additionalValuesFiles")
-    return files if isinstance(files, list) else []
 
 
 def _rewrite(value: Any, path: Sequence[str], replace: Callable[[str], list[str]]) -> Any:

@@ -76,6 +76,7 @@ from gxsim.model.base.notes import ASSUMED, FILE, NO_EFFECT, Note
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.release import LATEST_PATCH
 from gxsim.util.memory_files import find_memory_file
+from gxsim.util.nested_fields import mapping_at
 from gxsim.util.sentences import Option, Sentence
 
 _ONCE_PER_CLUSTER = ("Deployment", "StatefulSet", "DaemonSet", "HelmRelease", "Kustomization", "Application")
@@ -107,8 +108,7 @@ class RenderedObject:
     @property
     def identity(self) -> tuple[str, str, str]:
         """The kind, namespace and name."""
-        metadata = self.value.get("metadata")
-        metadata = metadata if isinstance(metadata, dict) else {}
+        metadata = mapping_at(self.value, "metadata")
         return str(self.value.get("kind")), str(metadata.get("namespace") or ""), str(metadata.get("name"))
 
 
@@ -471,10 +471,8 @@ def _is_value_unset(chart: Rendering, path: ValuePath) -> bool:
     """Return True if the value at *path* is absent, null or "" after applying the chart's values files."""
     files = (read_mapping(file) for file in chart.all_value_files if file.is_file())
     for values in reversed([*files, *chart.inline_values]):
-        parent: Any = values
-        for step in path[:-1]:
-            parent = parent.get(step) if isinstance(parent, dict) else None
-        if isinstance(parent, dict) and path[-1] in parent:
+        parent = mapping_at(values, *path[:-1])
+        if path[-1] in parent:
             return parent[path[-1]] in (None, "")
     return True
 

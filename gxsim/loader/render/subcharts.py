@@ -22,6 +22,7 @@ from gxsim.loader.render.chart_cache import cached_chart, is_pinned
 from gxsim.loader.render.checkout import Checkout, UnsafeInput, find_checkout
 from gxsim.loader.render.path_patterns import is_unrelated
 from gxsim.loader.render.unrendered import CannotRender, RemoteSource, UnrenderedPart
+from gxsim.util.nested_fields import list_at
 
 CHART, VALUES, SUBCHARTS = "Chart.yaml", "values.yaml", "charts"
 _LOCAL = "file://"  # helm.sh/docs/helm/helm_dependency
@@ -63,8 +64,8 @@ def dependencies_file(chart: Path) -> Path:
 
 def read_entries(file: Path, key: str = "dependencies") -> list[dict[str, Any]]:
     """Return the mappings that *file* lists under *key*, or [] if the file is missing or empty."""
-    entries = read_mapping(file).get(key) if file.is_file() else None
-    return [entry for entry in entries if isinstance(entry, dict)] if isinstance(entries, list) else []
+    entries = list_at(read_mapping(file), key) if file.is_file() else []
+    return [entry for entry in entries if isinstance(entry, dict)]
 
 
 def read_dependencies(chart: Path) -> list[ChartDependency]:

@@ -29,9 +29,8 @@ from gxsim.model.spec.plan import Plan
 from gxsim.model.spec.scenario import Scenario
 from gxsim.model.spec.suite import BENCH_SUITE, SUITE, BenchSuite
 from gxsim.util.nested_fields import mapping_at
-from gxsim.util.units import parse_time_of_day_s
+from gxsim.util.units import DAY_S, parse_time_of_day_s
 
-DAY_S = 86_400
 _AM_PM_TIME = re.compile(r"[\d:]+\s*[ap]m", re.ASCII | re.IGNORECASE)
 
 

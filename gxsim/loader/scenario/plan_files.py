@@ -9,7 +9,7 @@ from typing import NamedTuple
 from gxsim.errors import ScenarioError
 from gxsim.loader.files.documents import Document
 from gxsim.loader.files.fields import nearest_name, read_fields
-from gxsim.loader.files.files import decode_text, has_manifests
+from gxsim.loader.files.files import decode_text, has_manifests, read_file_head
 from gxsim.loader.files.reader import SUGGESTED_PATCH, read_documents
 from gxsim.loader.scenario.kinds import collect_header_errors
 from gxsim.model.spec.plan import KIND, Plan
@@ -101,8 +101,4 @@ def _read_head(file: Path) -> str:
         return decode_text(memory_file.read()[:MAX_HEAD_BYTES])
     if not file.is_file():  # a pipe can be read only once
         return ""
-    try:
-        with file.open("rb") as stream:
-            return decode_text(stream.read(MAX_HEAD_BYTES))
-    except OSError:  # the reader of manifests says why
-        return ""
+    return decode_text(read_file_head(file, MAX_HEAD_BYTES))  # if that fails, the reader of manifests says why

@@ -211,7 +211,7 @@ class OtherEnvironments:
         for folder in sorted({real_path(chart.folder) for chart in charts}):
             for file in sorted(folder.glob("values[-._]*.y*ml")) if self.is_in_input(folder) else ():
                 if file not in self._inputs:
-                    could_read = partial(_is_within, folder)
+                    could_read = partial(Path.is_relative_to, other=folder)
                     yield Environment(file.name, EnvironmentKind.VALUES, [folder], could_read, RenderOptions((file,)))
 
     def _list_in_repository(self, root: Path) -> list[Environment]:
@@ -269,10 +269,6 @@ class OtherEnvironments:
         return sorted(
             folder for folder in bootstrapped if not any(path.is_relative_to(folder) for path in self._inputs)
         )
-
-
-def _is_within(folder: Path, file: Path) -> bool:
-    return file.is_relative_to(folder)
 
 
 def _words(path: Path) -> set[str]:
