@@ -38,6 +38,12 @@ def list_at(value: Any, *path: str | int) -> list[Any]:
     return field if isinstance(field, list) else []
 
 
+def count_at(value: Any, *path: str | int) -> int:
+    """Return the non-negative integer at *path*, or 0."""
+    field = field_at(value, *path)
+    return max(field, 0) if isinstance(field, int) else 0
+
+
 def find_differences(first: Any, second: Any, path: tuple[str | int, ...] = ()) -> Iterator[tuple[str | int, ...]]:
     """Yield the path of each innermost field in which two values differ. An absent field equals null."""
     if first == second:

@@ -11,6 +11,7 @@ from ipaddress import ip_address
 from typing import NamedTuple
 from urllib.parse import urlsplit
 
+from gxsim.kube.apiserver.syntax import is_ip_address
 from gxsim.loader.control_plane.flags import command_line
 from gxsim.model.base.notes import ABOUT_CONTROL_PLANE_NODES, ABOUT_NODE_FAILURE, ASSUMED, Note, NoteCode
 from gxsim.model.k8s.cluster import Cluster
@@ -265,7 +266,7 @@ def _etcd_by_address(cluster: Cluster, api_servers: MemberLocations, hosts: Sequ
     locations = _to_locations(nodes)
     if not locations.outside:
         return EtcdTopology(locations, source)
-    if not locations.nodes and len(hosts) == len(api_servers.nodes) and not any(_is_ip(host) for host in hosts):
+    if not locations.nodes and len(hosts) == len(api_servers.nodes) and not any(is_ip_address(host) for host in hosts):
         return EtcdTopology(api_servers, source, f"{listed(hosts, 3)} are assumed to be the control-plane nodes")
     external = [host for host, node in nodes.items() if not node]
     members = f"its member{'s' if len(external) > 1 else ''} at {listed(external, 3)}"
@@ -339,12 +340,4 @@ def _to_locations(nodes: Mapping[str, str]) -> MemberLocations:
 
 
 def _normalize_address(address: str) -> str:
-    return str(ip_address(address)) if _is_ip(address) else address.lower().rstrip(".")
-
-
-def _is_ip(host: str) -> bool:
-    try:
-        ip_address(host)
-    except ValueError:
-        return False
-    return True
+    return str(ip_address(address)) if is_ip_address(address) else address.lower().rstrip(".")

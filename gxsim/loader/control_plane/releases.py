@@ -12,9 +12,8 @@ from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.release import AKS_LABEL, MANAGED, Release
 from gxsim.model.spec.model import Model
 
-MAX_KUBELET_SKEW = (
-    3  # Minor versions that a kubelet may lag (kubernetes.io, version skew policy). Virtual kubelets lag more.
-)
+# Minor versions that a kubelet may lag (kubernetes.io, version skew policy). Virtual kubelets lag more.
+MAX_KUBELET_SKEW = 3
 
 
 class ClusterRelease(NamedTuple):
@@ -45,10 +44,8 @@ def detect_release(model: Model, nodes: Sequence[Node], *, of_kubelets: bool = F
         return DEFAULT_RELEASE
     node, release = releases[0]
     distribution = release.distribution
-    if distribution in MANAGED and has_control_plane_label(
-        node.labels
-    ):  # the provider's build on self-managed machines
-        distribution = ""
+    if distribution in MANAGED and has_control_plane_label(node.labels):
+        distribution = ""  # the provider's build on self-managed machines
     if of_kubelets:
         kubelets = [entry for entry in releases if entry[1].minor >= release.minor - MAX_KUBELET_SKEW]
         node, release = min(kubelets, key=lambda entry: entry[1].minor)

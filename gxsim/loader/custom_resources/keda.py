@@ -92,9 +92,8 @@ def with_raised_hpa_bounds(documents: Sequence[Document], before: Sequence[Docum
         owner = scaled_objects.get(_target(document)) if document.kind == AUTOSCALER else None
         raised = _find_raised_bounds(document, owner) if owner else {}
         if raised:
-            reconciled.append(document.with_value({**document.value, "spec": {**document.value["spec"], **raised}}))
-        else:
-            reconciled.append(document)
+            document = document.with_value({**document.value, "spec": {**document.value["spec"], **raised}})
+        reconciled.append(document)
     return reconciled
 
 

@@ -91,9 +91,8 @@ def _is_managed(workload: Document, documents: Sequence[Document], resource: Doc
 
 
 def _is_autoscaler_of(document: Document, resource: Document) -> bool:
-    if document.kind != "HorizontalPodAutoscaler" or object_namespace(document.value) != object_namespace(
-        resource.value
-    ):
+    namespace = object_namespace(resource.value)
+    if document.kind != "HorizontalPodAutoscaler" or object_namespace(document.value) != namespace:
         return False
     target = mapping_at(document.value, "spec", "scaleTargetRef")
     return (target.get("kind"), target.get("name")) == (unqualified_kind(resource.value), object_name(resource.value))

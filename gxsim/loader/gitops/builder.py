@@ -20,12 +20,18 @@ from gxsim.loader.objects.unread_values import VariableOrigin
 from gxsim.loader.render.checkout import Checkout
 from gxsim.loader.render.folders import YAML_SUFFIXES, read_small_file, walk_folders
 from gxsim.loader.render.helm_capabilities import UNKNOWN_CLUSTER, HelmCapabilities
-from gxsim.loader.render.kustomization import HEADER, KustomizationTree, kustomization_in, scan_kustomization
+from gxsim.loader.render.kustomization import (
+    HEADER,
+    KustomizationTree,
+    RenderedObject,
+    kustomization_in,
+    scan_kustomization,
+)
 from gxsim.loader.render.options import current_render_options, is_excluded
 from gxsim.loader.render.path_patterns import is_unrelated
 from gxsim.loader.render.provenance import FieldIndex, Producer, RenderedDocument, anchor, sources_of
 from gxsim.loader.render.random_values import mask_random_values
-from gxsim.loader.render.rendering import RenderedObject, Rendering
+from gxsim.loader.render.rendering import Rendering
 from gxsim.loader.render.subcharts import CHART, chart_files, read_mapping, template_inputs
 from gxsim.loader.render.tools import digest_files, kustomize_command
 from gxsim.loader.render.unrendered import CannotRender, UnrenderedCause, UnrenderedPart

@@ -480,7 +480,7 @@ def _post_render(builder: Builder, documents: Sequence[Document], renderer: Obje
             built = build_kustomization(tree, command, {}, {})
         except ScenarioError as error:
             raise CannotRender(UnrenderedCause.RENDER_FAILED, error.problem.replace(temporary, "")) from None
-    return [documents[0].with_value(value) for value, _ in built]
+    return [documents[0].with_value(rendered.value) for rendered in built]
 
 
 # ---- ResourceSet ----------------------------------------------------------------------------------------------------

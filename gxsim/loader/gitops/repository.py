@@ -50,13 +50,12 @@ from gxsim.loader.render.folders import (
     walk_folders,
 )
 from gxsim.loader.render.helm_capabilities import detect_capabilities
-from gxsim.loader.render.kustomization import kustomization_in
+from gxsim.loader.render.kustomization import RenderedObject, kustomization_in
 from gxsim.loader.render.options import current_render_options, is_excluded
 from gxsim.loader.render.provenance import RenderedDocument, find_chart
 from gxsim.loader.render.random_values import make_deterministic
 from gxsim.loader.render.rendering import (
     RenderedFolders,
-    RenderedObject,
     Rendering,
     check_one_cluster,
     prepare_rendering,

@@ -13,7 +13,7 @@ from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.load_balancer import ANY_NODE, DEFAULT_ANNOUNCEMENT, Announcement
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.k8s.selectors import LabelSelector
-from gxsim.util.nested_fields import mapping_at
+from gxsim.util.nested_fields import list_at, mapping_at
 
 Object = Mapping[str, Any]
 
@@ -130,11 +130,8 @@ def _find_speaker(cluster: Cluster) -> PodTemplate | None:
 
 
 def _honors_exclusion(speaker: PodTemplate) -> bool:
-    arguments = [
-        word
-        for container in mapping_at(speaker.manifest, "spec").get("containers", ())
-        for word in container.get("args") or ()
-    ]
+    containers = list_at(speaker.manifest, "spec", "containers")
+    arguments = [*list_at(container, "args") for container in containers]
     version = _VERSION.search(speaker.containers[0].image)
     is_old = version is not None and tuple(map(int, version.groups())) < HONORS_EXCLUSION_SINCE
     return not is_old and IGNORE_EXCLUSION not in arguments and f"{IGNORE_EXCLUSION}=true" not in arguments

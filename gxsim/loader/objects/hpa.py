@@ -179,6 +179,8 @@ def parse_hpas(documents: Sequence[Document]) -> Iterator[HorizontalPodAutoscale
         target, max_replicas = spec.get("scaleTargetRef") or {}, spec.get("maxReplicas")
         if isinstance(max_replicas, int):
             min_replicas = spec.get("minReplicas")
+            if min_replicas is None:
+                min_replicas = DEFAULTS["HorizontalPodAutoscalerSpec"]["minReplicas"]
             metrics, behavior = _metrics_and_behavior(spec)
             failure, failing_spec = failures.get((namespace, name), (None, spec))
             if failure and _metrics_and_behavior(failing_spec)[0] != metrics:  # the manifest may repair it
@@ -189,9 +191,7 @@ def parse_hpas(documents: Sequence[Document]) -> Iterator[HorizontalPodAutoscale
             yield HorizontalPodAutoscaler(
                 name=name,
                 target=(str(target.get("kind")), namespace, str(target.get("name"))),
-                min_replicas=DEFAULTS["HorizontalPodAutoscalerSpec"]["minReplicas"]
-                if min_replicas is None
-                else min_replicas,
+                min_replicas=min_replicas,
                 max_replicas=max_replicas,
                 applied=not is_from_server(document.value),
                 metrics=metrics,
@@ -257,11 +257,9 @@ def _metrics_and_behavior(spec: dict[str, Any]) -> tuple[tuple[HpaMetric, ...], 
     if any(violation.path.startswith(("spec.metrics", "spec.behavior")) for violation in hpa_violations(obj)):
         return (), None
     rules = obj["spec"].get("behavior")
-    behavior = (
-        Behavior(up=_parse_scaling_rules(rules["scaleUp"]), down=_parse_scaling_rules(rules["scaleDown"]))
-        if rules
-        else None
-    )
+    behavior = None
+    if rules:
+        behavior = Behavior(up=_parse_scaling_rules(rules["scaleUp"]), down=_parse_scaling_rules(rules["scaleDown"]))
     return tuple(map(_parse_metric, obj["spec"]["metrics"])), behavior
 
 

@@ -28,6 +28,7 @@ from gxsim.model.k8s.network_policy import (
     PolicyPort,
     PolicyRule,
 )
+from gxsim.util.nested_fields import field_at, text_at
 from gxsim.util.units import listed
 lazy from gxsim.loader.objects.cluster_network_policies import parse_cluster_network_policy
 
@@ -53,13 +54,10 @@ def notes_on_missing_namespaces(cluster: Cluster, documents: Iterable[Document])
     policies = [policy for policy in cluster.network_policies if policy.namespace == DEFAULT_NAMESPACE]
     if not policies:
         return
-    written = (
-        (document.source, document.value.get("metadata") or {})
-        for document in documents
-        if document.kind.endswith("NetworkPolicy")
-    )
     without_namespace = {
-        (source, metadata.get("name")) for source, metadata in written if not metadata.get("namespace")
+        (document.source, text_at(document.value, "metadata", "name"))
+        for document in documents
+        if document.kind.endswith("NetworkPolicy") and not field_at(document.value, "metadata", "namespace")
     }
     templates = cluster.templates
     in_default = [template for template in templates if template.namespace == DEFAULT_NAMESPACE]

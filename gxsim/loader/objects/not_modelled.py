@@ -198,16 +198,12 @@ def _entries(
     Objects owned by *workloads* are skipped.
     """
     known = {workload.full_key for workload in workloads}
-    for workload in workloads:
-        if workload.owner_key not in known:
-            for field, reason in reasons(workload.template):
-                yield Unmodelled(
-                    kind=workload.kind, name=workload.key, source=workload.source, reason=reason, field=field
-                )
-    for pod in pods:
-        if pod.owner_key not in known:
-            for field, reason in reasons(pod.template):
-                yield Unmodelled(kind="Pod", name=pod.key, source=pod.source, reason=reason, field=field)
+    users: list[Workload | Pod] = [*workloads, *pods]
+    for user in users:
+        if user.owner_key not in known:
+            kind = user.kind if isinstance(user, Workload) else "Pod"
+            for field, reason in reasons(user.template):
+                yield Unmodelled(kind=kind, name=user.key, source=user.source, reason=reason, field=field)
 
 
 def _pod_reasons(template: PodTemplate) -> Iterator[tuple[str, str]]:

@@ -19,7 +19,7 @@ from gxsim.model.k8s.denial import (
     Denial,
 )
 from gxsim.model.k8s.status_reports import DEPLOYMENT_LIKE_RESOURCES, TROUBLES, StatusReport, Trouble
-from gxsim.util.nested_fields import field_at, list_at, mapping_at, text_at
+from gxsim.util.nested_fields import count_at, field_at, list_at, mapping_at, text_at
 
 Object = Mapping[str, Any]
 REPORTING_KINDS = frozenset(resource.partition(".")[0] for resource in TROUBLES)
@@ -77,12 +77,8 @@ def _counts(obj: Object, trouble: Trouble) -> bool:
     if trouble is Trouble.DOWN:  # Available is False as soon as more than maxUnavailable pods are missing
         return not field_at(obj, "status", "readyReplicas") and not field_at(obj, "status", "availableReplicas")
     # Without pods of an older template, there is no rollout. The pods that are missing are then the whole trouble.
-    return _count(obj, "replicas") > _count(obj, "updatedReplicas") and not field_at(obj, "spec", "paused")
-
-
-def _count(obj: Object, field: str) -> int:
-    count = field_at(obj, "status", field)
-    return count if isinstance(count, int) else 0
+    has_older_pods = count_at(obj, "status", "replicas") > count_at(obj, "status", "updatedReplicas")
+    return has_older_pods and not field_at(obj, "spec", "paused")
 
 
 def _is_workload(obj: Object) -> bool:

@@ -12,7 +12,7 @@ from typing import Any
 from gxsim.kube.apiserver.admission_context import object_name
 from gxsim.loader.files.documents import Document
 from gxsim.loader.operators.documents import resource_name
-from gxsim.util.nested_fields import field_at, list_at, text_at
+from gxsim.util.nested_fields import count_at, field_at, list_at, text_at
 from gxsim.util.units import parse_whole_quantity
 
 CLUSTER, BLOCK_POOL, FILESYSTEM = (f"Ceph{kind}.ceph.rook.io" for kind in ("Cluster", "BlockPool", "Filesystem"))
@@ -94,11 +94,11 @@ def _name_data_pools(filesystem: Any) -> Iterator[tuple[str, Any]]:
 
 
 def _read_pool(spec: Any, cluster: Any, namespace: str, name: str, filesystem: str = "") -> CephPool:
-    copies = _read_count(spec, "replicated", "size")
-    data, coding = (_read_count(spec, "erasureCoded", field) for field in ("dataChunks", "codingChunks"))
+    copies = count_at(spec, "replicated", "size")
+    data, coding = (count_at(spec, "erasureCoded", field) for field in ("dataChunks", "codingChunks"))
     raw_chunks, data_chunks = (copies, 1) if copies else (data + coding, data)
     total, used, available = (
-        _read_count(cluster, "status", "ceph", "capacity", field)
+        count_at(cluster, "status", "ceph", "capacity", field)
         for field in ("bytesTotal", "bytesUsed", "bytesAvailable")
     )
     amounts = {}
@@ -130,9 +130,4 @@ def _read_quota(spec: Any) -> int:
     with suppress(ValueError):
         if size := text_at(spec, "quotas", "maxSize"):
             return parse_whole_quantity(size)
-    return _read_count(spec, "quotas", "maxBytes")
-
-
-def _read_count(fields: Any, *path: str) -> int:
-    count = field_at(fields, *path)
-    return max(count, 0) if isinstance(count, int) else 0
+    return count_at(spec, "quotas", "maxBytes")

@@ -20,7 +20,7 @@ from gxsim.model.k8s.replica_storage import (
     ReplicaStorage,
     StorageDisk,
 )
-from gxsim.util.nested_fields import field_at, list_at, mapping_at, text_at
+from gxsim.util.nested_fields import count_at, list_at, mapping_at, text_at
 lazy from gxsim.loader.files.yaml_values import parse_embedded_yaml
 
 DRIVER = "driver.longhorn.io"
@@ -127,26 +127,21 @@ def _read_disks(node: Mapping[str, Any], *, has_tags: bool) -> Iterator[StorageD
     """Yield the disks of Longhorn's *node* that have reported their size."""
     for name, status in sorted(mapping_at(node, "status", "diskStatus").items()):
         spec = mapping_at(node, "spec", "disks", name)
-        if size_bytes := _read_bytes(status, "storageMaximum"):
+        if size_bytes := count_at(status, "storageMaximum"):
             yield StorageDisk(
                 node=object_name(node),
                 name=name,
                 uuid=text_at(status, "diskUUID"),
                 zone=text_at(node, "status", "zone"),
                 size_bytes=size_bytes,
-                available_bytes=_read_bytes(status, "storageAvailable"),
-                scheduled_bytes=_read_bytes(status, "storageScheduled"),
-                reserved_bytes=_read_bytes(spec, "storageReserved"),
+                available_bytes=count_at(status, "storageAvailable"),
+                scheduled_bytes=count_at(status, "storageScheduled"),
+                reserved_bytes=count_at(spec, "storageReserved"),
                 takes_replicas=_allows_scheduling(spec) and _allows_scheduling(mapping_at(node, "spec")),
                 is_block=spec["diskType"] == BLOCK_DISK if "diskType" in spec else None,
                 tags=frozenset(map(str, list_at(spec, "tags"))) if has_tags else None,
                 node_tags=frozenset(map(str, list_at(node, "spec", "tags"))) if has_tags else None,
             )
-
-
-def _read_bytes(fields: Any, name: str) -> int:
-    amount = field_at(fields, name)
-    return amount if isinstance(amount, int) else 0
 
 
 def _allows_scheduling(spec: Mapping[str, Any]) -> bool:

@@ -67,10 +67,8 @@ def resolve_releases(sources: Sequence[Sequence[Rendering]], live: Sequence[Docu
         shown = fitting if fitting or named.namespace else shown
         release_namespace, name = min(shown) if len(shown) == 1 else (wanted, "")
         for rendering in charts:
-            if (release_namespace or DEFAULT_NAMESPACE, name or rendering.release) != (
-                rendering.namespace or DEFAULT_NAMESPACE,
-                rendering.release,
-            ):
+            current = rendering.namespace or DEFAULT_NAMESPACE, rendering.release
+            if (release_namespace or DEFAULT_NAMESPACE, name or rendering.release) != current:
                 rendering.namespace, rendering.release = release_namespace, name or rendering.release
                 rendering.objects = rendering.render()
         reason = f"rendered as release {chart.namespace or DEFAULT_NAMESPACE}/{chart.release}"

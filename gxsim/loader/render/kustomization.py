@@ -14,7 +14,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Any, NamedTuple
+from typing import Any
 
 from gxsim.errors import ScenarioError
 from gxsim.loader.files.files import KUSTOMIZATIONS
@@ -33,7 +33,7 @@ from gxsim.loader.render.tools import digest_files, digest_of, parse_objects, ru
 from gxsim.loader.render.unrendered import CannotRender, RemoteSource, UnrenderedCause, UnrenderedPart
 from gxsim.model.base.notes import Note
 from gxsim.util.graph_search import reachable
-from gxsim.util.nested_fields import list_at
+from gxsim.util.nested_fields import list_at, mapping_at
 
 MAX_DEPTH = 32
 HEADER = frozenset({"apiVersion", "kind", "metadata"})
@@ -59,11 +59,18 @@ _CHART_SETTINGS = (
 )
 
 
-class BuiltObject(NamedTuple):
-    """An object that kustomize printed, and the file from which it comes."""
+@dataclass(slots=True, kw_only=True)
+class RenderedObject:
+    """An object printed by Helm or kustomize, and the ``source`` file that the tool attributes it to."""
 
     value: dict[str, Any]
     source: Path
+
+    @property
+    def identity(self) -> tuple[str, str, str]:
+        """The kind, namespace and name."""
+        metadata = mapping_at(self.value, "metadata")
+        return str(self.value.get("kind")), str(metadata.get("namespace") or ""), str(metadata.get("name"))
 
 
 @dataclass(slots=True)
@@ -398,7 +405,7 @@ def build_kustomization(
     charts: Mapping[Path, Path],
     chart_defaults: Mapping[str, Any],
     attempt: int = 0,
-) -> list[BuiltObject]:
+) -> list[RenderedObject]:
     """Build *tree* with the available *charts*. Raises ScenarioError.
 
     *chart_defaults* apply to all ``helmCharts``. Each *attempt* is cached separately.
@@ -449,7 +456,7 @@ def _with_charts(
     return {"resources": [], **content, **available}
 
 
-def _with_source(value: dict[str, Any], root: Path) -> BuiltObject:
+def _with_source(value: dict[str, Any], root: Path) -> RenderedObject:
     """Remove the origin annotation from *value*, and return the file that it names, or else the *root* file."""
     metadata = dict(value.get("metadata") or {})
     annotations = dict(metadata.pop("annotations", None) or {})
@@ -459,6 +466,5 @@ def _with_source(value: dict[str, Any], root: Path) -> BuiltObject:
         path = kustomization_in(root.parent / str(path).partition(_REMOTE_HOME)[0])
         path = path and os.path.relpath(path, root.parent)
     metadata |= {"annotations": annotations} if annotations else {}
-    return BuiltObject(
-        value | {"metadata": metadata}, Path(os.path.normpath(root.parent / str(path))) if path else root
-    )
+    source = Path(os.path.normpath(root.parent / str(path))) if path else root
+    return RenderedObject(value=value | {"metadata": metadata}, source=source)

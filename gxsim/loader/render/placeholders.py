@@ -217,16 +217,11 @@ def missing_variables(
     """
     subjects = {note.subject for note in notes if note.category == LEFT_OUT}
     placeholders = dict[str, str]()
-    for document in (
-        document
-        for document in documents
-        if subjects and not document.is_live and describe_document(document) in subjects
-    ):
-        counterparts = (
-            candidate.value
-            for candidate in other
-            if candidate.kind == document.kind and candidate.identity == document.identity
-        )
+    for document in documents if subjects else ():
+        if document.is_live or describe_document(document) not in subjects:
+            continue
+        of_kind = (candidate for candidate in other if candidate.kind == document.kind)
+        counterparts = (candidate.value for candidate in of_kind if candidate.identity == document.identity)
         guesses = dict[str, str]()
         for inner, text in _variables("", document.value, [None, *counterparts][-1]):
             guesses.setdefault(inner, text)

@@ -8,7 +8,8 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-from gxsim.loader.render.rendering import RenderedObject, Rendering
+from gxsim.loader.render.kustomization import RenderedObject
+from gxsim.loader.render.rendering import Rendering
 from gxsim.model.k8s.job import RENAMED_PER_RELEASE
 
 _DATED_NAME = re.compile(r"^ {1,4}name:(.*\{\{.*(?:\.Release\.Revision|\bnow\b).*)", re.MULTILINE)

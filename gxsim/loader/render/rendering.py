@@ -8,6 +8,7 @@ import shutil
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
+from functools import partial
 from itertools import takewhile
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -33,8 +34,8 @@ from gxsim.loader.render.helm_capabilities import (
     violated_kube_version,
 )
 from gxsim.loader.render.kustomization import (
-    BuiltObject,
     KustomizationTree,
+    RenderedObject,
     build_kustomization,
     kustomization_in,
     resolve_charts,
@@ -96,20 +97,6 @@ class ChartRelease(NamedTuple):
         chart = f"{self.chart}=" if self.chart else ""
         name = f"/{self.name}" if self.name else ""
         return f"{chart}{self.namespace}{name}"
-
-
-@dataclass(slots=True, kw_only=True)
-class RenderedObject:
-    """An object printed by Helm or kustomize, and the ``source`` file that the tool attributes it to."""
-
-    value: dict[str, Any]
-    source: Path
-
-    @property
-    def identity(self) -> tuple[str, str, str]:
-        """The kind, namespace and name."""
-        metadata = mapping_at(self.value, "metadata")
-        return str(self.value.get("kind")), str(metadata.get("namespace") or ""), str(metadata.get("name"))
 
 
 @dataclass(slots=True, kw_only=True)
@@ -359,8 +346,8 @@ def _render_command(folder: Path, values: Sequence[Path] = (), release: str = ""
     return command
 
 
-def _render_kustomization(rendering: Rendering) -> Iterator[RenderedObject]:
-    """Build a kustomization and yield its objects with their source files. Raises ScenarioError."""
+def _render_kustomization(rendering: Rendering) -> list[RenderedObject]:
+    """Build a kustomization and return its objects with their source files. Raises ScenarioError."""
     tree = rendering.tree
     assert tree
     command = kustomize_command() or _render_command(rendering.folder)
@@ -374,18 +361,16 @@ def _render_kustomization(rendering: Rendering) -> Iterator[RenderedObject]:
         files = [file for chart in charts.values() for file in chart_files(chart)]
         settings = {"kubeVersion": rendering.kube_version, "apiVersions": _resolve_api_versions(rendering, files)}
         defaults = {name: value for name, value in settings.items() if value}
+    build = partial(build_kustomization, tree, command, charts, defaults, rendering.attempt)
     try:
-        built = build_kustomization(tree, command, charts, defaults, rendering.attempt)
+        return build()
     except ScenarioError as error:
         if not rendering.gaps or "kubeVersion" in error.problem:
             raise
-        built = _build_around_gaps(
-            tree, lambda: build_kustomization(tree, command, charts, defaults, rendering.attempt)
-        )
-    yield from (RenderedObject(value=value, source=source) for value, source in built)
+        return _build_around_gaps(tree, build)
 
 
-def _build_around_gaps(tree: KustomizationTree, build: Callable[[], list[BuiltObject]]) -> list[BuiltObject]:
+def _build_around_gaps(tree: KustomizationTree, build: Callable[[], list[RenderedObject]]) -> list[RenderedObject]:
     """Leave out the kustomizations of *tree* whose patches may need a missing object, and *build* the rest."""
     root = next(iter(tree.contents))
     for left_out in dict.fromkeys(map(frozenset, (tree.incomplete, tree.with_parents(tree.incomplete)))):

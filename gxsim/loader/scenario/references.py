@@ -223,13 +223,15 @@ def notes_on_unmatched_entries(model: Model, cluster: Cluster, document: Documen
     for part, hosts in host_parts.items():
         for index, host in enumerate(hosts):
             if not any(host.node_selector.items() <= node.labels.items() for node in cluster.nodes):
-                source = document.at(("spec", part, index))
-                yield Note(category=NO_EFFECT, subject=f"{part}[{index}]", reason=NO_LABELS, source=source)
+                yield _note_unmatched_labels(document, part, index)
     for index, group in enumerate(model.consensus_groups):
         if group.namespace not in elsewhere and not _is_present(group, cluster):
-            path, reason = ("consensusGroups", index), NO_LABELS
-            source = document.at(("spec", *path))
-            yield Note(category=NO_EFFECT, subject=dotted_path(path), reason=reason, source=source)
+            yield _note_unmatched_labels(document, "consensusGroups", index)
+
+
+def _note_unmatched_labels(document: Document, part: str, index: int) -> Note:
+    source = document.at(("spec", part, index))
+    return Note(category=NO_EFFECT, subject=f"{part}[{index}]", reason=NO_LABELS, source=source)
 
 
 def _workload_parts(model: Model) -> Mapping[str, Sequence[Usage | Growth | Backup | Store]]:
@@ -245,15 +247,13 @@ def find_unmatched_workloads(model: Model, workloads: Collection[str]) -> Iterat
 
 def _notes_on_pod_timings(model: Model, cluster: Cluster, document: Document) -> Iterator[Note]:
     """Yield a note for each ``podTimings`` entry whose labels select no pod, which makes downtimes too short."""
-    templates = [*(workload.template for workload in cluster.workloads), *(pod.template for pod in cluster.pods)]
+    templates = cluster.templates
     for index, timing in enumerate(model.pod_timings):
         in_scope = [
             template for template in templates if not timing.namespaces or template.namespace in timing.namespaces
         ]
         if in_scope and not any(timing.labels.items() <= template.labels.items() for template in in_scope):
-            path = ("podTimings", index)
-            source = document.at(("spec", *path))
-            yield Note(category=NO_EFFECT, subject=dotted_path(path), reason=NO_LABELS, source=source, first=True)
+            yield dataclasses.replace(_note_unmatched_labels(document, "podTimings", index), first=True)
 
 
 def _notes_on_pods_with_data(model: Model, cluster: Cluster, document: Document) -> Iterator[Note]:

@@ -16,14 +16,13 @@ COLUMNS = ("begin_s", "duration_s")
 
 def with_fault_traces(faults: tuple[Fault, ...], folder: Path, digests: dict[str, str]) -> tuple[Fault, ...]:
     """Return *faults* with their trace files, relative to *folder*, loaded. Raises ScenarioError."""
-    return tuple(
-        dataclasses.replace(
-            fault, trace=_read_fault_trace(folder / fault.trace_file, f"faults[{i}].traceFile", digests)
-        )
-        if fault.trace_file
-        else fault
-        for i, fault in enumerate(faults)
-    )
+    loaded = []
+    for index, fault in enumerate(faults):
+        if fault.trace_file:
+            trace = _read_fault_trace(folder / fault.trace_file, f"faults[{index}].traceFile", digests)
+            fault = dataclasses.replace(fault, trace=trace)
+        loaded.append(fault)
+    return tuple(loaded)
 
 
 def reject_empty_traces(scenario: Document) -> None:
@@ -62,11 +61,10 @@ def _with_trace(population: Population, folder: Path, path: str, digests: dict[s
     trace = population.trace
     if trace is None:
         return population
-    trace = (
-        _read_request_trace(trace, folder / trace.file, path, digests)
-        if trace.file
-        else dataclasses.replace(trace, column="")
-    )
+    if trace.file:
+        trace = _read_request_trace(trace, folder / trace.file, path, digests)
+    else:
+        trace = dataclasses.replace(trace, column="")
     span_s = (max(trace.times_s) - trace.begin_s) / trace.speed
     if span_s < 0 or (span_s == 0 and trace.begin_s):
         raise ScenarioError(f"{path}.begin", f"must be earlier than the end of the trace ({max(trace.times_s):g} s)")

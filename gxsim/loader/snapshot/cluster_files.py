@@ -14,6 +14,7 @@ from gxsim.loader.objects.objects import READ_ERRORS, WORKLOADS, newest_unix_s
 from gxsim.loader.objects.precedence import is_from_server
 from gxsim.model.k8s.node import HOSTNAME
 from gxsim.model.k8s.snapshot_header import CLUSTER_NAMESPACE
+from gxsim.util.nested_fields import list_at
 
 Object = Mapping[str, Any]
 
@@ -169,7 +170,7 @@ def internal_ip(node: Object) -> str:
 
 def _pinned_hosts(volume: Object) -> Sequence[str]:
     """Return the host names that a local *volume* is pinned to, or () if it is not pinned."""
-    terms = ((volume["spec"].get("nodeAffinity") or {}).get("required") or {}).get("nodeSelectorTerms") or ()
+    terms = list_at(volume, "spec", "nodeAffinity", "required", "nodeSelectorTerms")
     rules = [rule for term in terms for rule in term.get("matchExpressions") or ()] if len(terms) == 1 else []
     return next((rule["values"] for rule in rules if (rule["key"], rule["operator"]) == (HOSTNAME, "In")), ())
 
@@ -198,12 +199,12 @@ def was_in_cluster(node: Object) -> bool:
     return bool(node["metadata"].get("uid") or newest_unix_s(node))
 
 
-def created_unix_s(node: Object) -> float:
-    return epoch_s(creation_timestamp(node)) or 0.0
+def created_unix_s(obj: Object) -> float:
+    return epoch_s(creation_timestamp(obj)) or 0.0
 
 
-def creation_timestamp(node: Object) -> str:
-    return value_at(node, ("metadata", "creationTimestamp"))
+def creation_timestamp(obj: Object) -> str:
+    return value_at(obj, ("metadata", "creationTimestamp"))
 
 
 # ---- unedited exports -----------------------------------------------------------------------------------------------
@@ -228,9 +229,7 @@ def is_earlier_state(workload: Object, other: Object) -> bool:
         return False
     metadata, other_metadata = workload["metadata"], other["metadata"]
     if metadata.get("uid") != other_metadata.get("uid"):
-        return (epoch_s(metadata.get("creationTimestamp")) or 0.0) < (
-            epoch_s(other_metadata.get("creationTimestamp")) or 0.0
-        )
+        return created_unix_s(workload) < created_unix_s(other)
     if metadata["generation"] >= (other_metadata.get("generation") or 0):
         return False
     has_same_template = (workload.get("spec") or {}).get("template") == (other.get("spec") or {}).get("template")

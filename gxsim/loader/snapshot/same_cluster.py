@@ -21,7 +21,6 @@ from typing import Any
 
 from gxsim.errors import ScenarioError
 from gxsim.kube.apiserver.admission_context import object_namespace
-from gxsim.kube.decode.pods import epoch_s
 from gxsim.loader.files.documents import Document, describe_document, value_at
 from gxsim.loader.files.partial_objects import is_partial
 from gxsim.loader.objects.objects import READ_ERRORS, newest_unix_s
@@ -31,7 +30,6 @@ from gxsim.loader.snapshot.cluster_files import (
     ClusterFile,
     cluster_uid,
     created_unix_s,
-    creation_timestamp,
     fits_any_cluster,
     internal_ip,
     is_unedited,
@@ -124,16 +122,10 @@ def _group_names(documents: Sequence[Document]) -> dict[str, str]:
     dicts = {file for file, count in counts.items() if count == 1 and file.startswith(DICT_PREFIX)}
     listed_objects = dicts if len(dicts) > 1 else set()
     named = {document.file for document in documents if document.named} - listed_objects
-    nodes = Counter(
-        (PurePath(document.file).parent, describe_document(document))
-        for document in documents
-        if document.kind == "Node"
-    )
-    named |= {
-        document.file
-        for document in documents
-        if document.kind == "Node" and nodes[PurePath(document.file).parent, describe_document(document)] > 1
-    }
+    nodes = (document for document in documents if document.kind == "Node")
+    for copies in group_by(nodes, lambda node: (PurePath(node.file).parent, describe_document(node))).values():
+        if len(copies) > 1:
+            named.update(node.file for node in copies)
     folders = {file: LISTED_OBJECTS if file in listed_objects else str(PurePath(file).parent) for file in counts}
     return {file: file if count > 1 or file in named else folders[file] for file, count in counts.items()}
 
@@ -436,13 +428,10 @@ def _scheduling_fields(obj: Object) -> dict[str, str]:
 def _shared_pod_cidrs(first: ClusterFile, second: ClusterFile) -> Iterator[str]:
     """Yield the pod CIDRs that two nodes hold at once. A cluster reuses one only after its node is gone."""
     owners = {value_at(node, _IMMUTABLE_NODE_FIELDS["podCIDR"]): node for node in first.nodes.values()}
-    seen_s = [file.seen_unix_s for file in (first, second)]
     for node in second.nodes.values():
         network = value_at(node, _IMMUTABLE_NODE_FIELDS["podCIDR"])
         owner = owners.get(network) if network else None
-        if owner and all(
-            (epoch_s(creation_timestamp(holder)) or 0) <= seen_s[1 - i] for i, holder in enumerate((owner, node))
-        ):
+        if owner and created_unix_s(owner) <= second.seen_unix_s and created_unix_s(node) <= first.seen_unix_s:
             names = f"{owner['metadata']['name']} in the first and {node['metadata']['name']} in the second"
             yield f"pod CIDR {network} belongs to Node {names}"
 

@@ -16,8 +16,9 @@ from typing import Any, NamedTuple
 from gxsim.errors import ScenarioError
 from gxsim.loader.files.documents import Document
 from gxsim.loader.gitops.releases import key_of, merge_values
+from gxsim.loader.render.kustomization import RenderedObject
 from gxsim.loader.render.placeholders import read_templates
-from gxsim.loader.render.rendering import RenderedObject, Rendering
+from gxsim.loader.render.rendering import Rendering
 from gxsim.loader.render.subcharts import (
     SUBCHARTS,
     VALUES,

@@ -17,10 +17,10 @@ from gxsim.loader.files.documents import Document
 from gxsim.loader.files.files import SUFFIXES
 from gxsim.loader.render.checkout import as_checkout_of, find_checkout
 from gxsim.loader.render.folders import walk_folders
+from gxsim.loader.render.kustomization import RenderedObject
 from gxsim.loader.render.options import use_render_options
 from gxsim.loader.render.placeholders import copy_below, path_below
 from gxsim.loader.render.random_values import mask_differences
-from gxsim.loader.render.rendering import RenderedObject
 from gxsim.loader.scenario.inputs import InputDocuments
 from gxsim.loader.write_back.editor import SourceEditor
 from gxsim.loader.write_back.environments import Environment, EnvironmentKind, RenderSource

@@ -70,7 +70,7 @@ def keyed_service_times(
     distribution: str = "auto",
     samples: NDArray | None = None,
 ) -> NDArray[np.float64]:
-    """Return one service time in seconds per ID, from the same distributions as ``service_times``."""
+    """Return one service time in seconds per ID. ``empirical`` draws from *samples*, ignoring *mean_s* and *scv*."""
     kind = auto_distribution(scv) if distribution == "auto" else distribution
     if kind == "erlang" and erlang_phases(scv) > MAX_PHASES:
         kind = "lognormal"  # same mean and variance; both are nearly normal by then

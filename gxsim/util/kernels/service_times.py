@@ -9,37 +9,22 @@ from numpy.typing import NDArray
 DISTRIBUTIONS = ("auto", "deterministic", "exponential", "erlang", "lognormal", "hyperexponential", "empirical")
 
 
-def service_times(
-    rng: np.random.Generator,
-    count: int,
-    mean_s: float,
-    *,
-    scv: float = 1.0,
-    distribution: str = "auto",
-    samples: NDArray | None = None,
-) -> NDArray:
+def service_times(rng: np.random.Generator, count: int, mean_s: float, *, scv: float = 1.0) -> NDArray:
     """Draw *count* independent service times in seconds.
 
-    ``auto`` picks the distribution by *scv*: deterministic at 0, Erlang with about 1/scv phases below 1, exponential at
-    1, and hyperexponential with balanced means above. ``empirical`` draws from *samples*, ignoring *mean_s* and *scv*.
+    *scv* picks the distribution: deterministic at 0, Erlang with about 1/scv phases below 1, exponential at 1, and
+    hyperexponential with balanced means above.
     """
-    kind = auto_distribution(scv) if distribution == "auto" else distribution
-    if kind == "deterministic":
+    if scv == 0:
         return np.full(count, mean_s)
-    if kind == "exponential":
+    if scv == 1:
         return rng.standard_exponential(count) * mean_s
-    if kind == "erlang":
+    if scv < 1:
         phases = erlang_phases(scv)
         return rng.standard_gamma(phases, count) * (mean_s / phases)
-    if kind == "lognormal":
-        sigma = lognormal_sigma(scv)
-        return np.exp(rng.standard_normal(count) * sigma + (np.log(mean_s) - sigma**2 / 2))
-    if kind == "hyperexponential":
-        share = balanced_share(scv)
-        quick = rng.random(count) < share
-        return rng.standard_exponential(count) * np.where(quick, mean_s / (2 * share), mean_s / (2 * (1 - share)))
-    assert samples is not None
-    return rng.choice(samples, count)
+    share = balanced_share(scv)
+    quick = rng.random(count) < share
+    return rng.standard_exponential(count) * np.where(quick, mean_s / (2 * share), mean_s / (2 * (1 - share)))
 
 
 def auto_distribution(scv: float) -> str:
@@ -67,7 +52,7 @@ def balanced_share(scv: float) -> float:
 
 
 def drawn_scv(scv: float, distribution: str, samples: Sequence[float]) -> float:
-    """Return the squared coefficient of variation of the times that ``service_times`` draws."""
+    """Return the squared coefficient of variation of the times that ``keyed_service_times`` draws."""
     kind = auto_distribution(scv) if distribution == "auto" else distribution
     if kind == "empirical":
         return float(np.var(samples) / np.mean(samples) ** 2)

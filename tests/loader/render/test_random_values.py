@@ -3,8 +3,8 @@
 from pathlib import Path
 from types import SimpleNamespace
 
+from gxsim.loader.render.kustomization import RenderedObject
 from gxsim.loader.render.random_values import make_deterministic
-from gxsim.loader.render.rendering import RenderedObject
 
 
 def render(*names):

@@ -8,6 +8,7 @@ from hypothesis import strategies as st
 from gxsim.traffic.vectorized.compiled_queue import compiled_loop
 from gxsim.util.kernels.choices import FINISHED, LOST, RESTARTED, RESUMED
 from gxsim.util.kernels.disruption import StationDisruption, fifo_disrupted
+from gxsim.util.kernels.keyed import keyed_service_times
 from gxsim.util.kernels.queueing import (
     bounded_any_order,
     fifo,
@@ -16,7 +17,6 @@ from gxsim.util.kernels.queueing import (
     fifo_rows,
     idle_servers,
 )
-from gxsim.util.kernels.service_times import service_times
 from tests.reference import stations
 
 
@@ -175,11 +175,11 @@ def test_a_bounded_station_in_any_order_and_cut_anywhere_is_the_same(
 @pytest.mark.parametrize("scv", [0.0, 0.25, 0.5, 1.0, 2.0, 6.0])
 @pytest.mark.parametrize("distribution", ["auto", "lognormal"])
 def test_service_times_have_the_mean_and_variability_asked_for(distribution: str, scv: float) -> None:
-    times = service_times(np.random.default_rng(1), 400_000, 0.003, scv=scv, distribution=distribution)
+    times = keyed_service_times(1, np.arange(400_000), 0.003, scv=scv, distribution=distribution)
     assert times.mean() == pytest.approx(0.003, rel=0.02)
     assert times.var() / times.mean() ** 2 == pytest.approx(scv, rel=0.12, abs=1e-9)  # fourth moments are large
 
 
 def test_empirical_service_times_are_the_measured_ones() -> None:
-    times = service_times(np.random.default_rng(1), 1000, 1.0, distribution="empirical", samples=np.array([1.0, 4.0]))
+    times = keyed_service_times(1, np.arange(1000), 1.0, distribution="empirical", samples=np.array([1.0, 4.0]))
     assert set(times) == {1.0, 4.0}
