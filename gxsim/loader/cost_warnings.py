@@ -10,7 +10,7 @@ from gxsim.kube.apiserver.cron import starts_per_day
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.spec.fault import Fault
 from gxsim.model.spec.model import Model
-from gxsim.util.units import human_duration
+from gxsim.util.units import DAY_S, human_duration
 
 LONG_S = 60.0  # shorter work gets no warning
 PLACED_POD_S = 0.00007  # in one large workload; pods of many small workloads take up to twice as long
@@ -20,7 +20,6 @@ JOB_S, POD_OF_JOB_S = 0.003, 0.0015
 REJECTED_POD_S = 0.001
 REQUEST_S = 1e-6
 RESTART_S, BACK_OFF_S = 0.001, 300.0  # MaxContainerBackOff in kubernetes pkg/kubelet/kubelet.go
-DAY_S = 86_400.0
 
 _LOG = logging.getLogger("gxsim")
 _LOG.addHandler(logging.NullHandler())

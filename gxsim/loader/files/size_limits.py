@@ -16,6 +16,7 @@ from gxsim.model.spec.model import ConsensusGroup, Model
 from gxsim.model.spec.scenario import Scenario
 from gxsim.model.spec.users import Population
 from gxsim.util.nested_fields import list_at
+from gxsim.util.units import DAY_S
 
 MAX_NODES, MAX_PODS = 100_000 * LIMIT_FACTOR, 1_000_000 * LIMIT_FACTOR
 MAX_ROWS = 10_000_000 * LIMIT_FACTOR  # per CSV file: one per second for four months
@@ -29,7 +30,6 @@ MAX_SAMPLED_DAYS = 100_000_000 * LIMIT_FACTOR
 MAX_COMMANDS = 30_000_000 * LIMIT_FACTOR  # per trial of a ledger channel; all are in memory at once
 # Per consensus group, about 30 s of elections. etcd advises at most 7 (etcd.io/docs, FAQ).
 MAX_MEMBERS = 21 * LIMIT_FACTOR
-DAY_S = 86_400.0
 # retries of a Pending pod: one per 5 minutes (DefaultPodMaxInUnschedulablePodsDuration in kube-scheduler)
 TRIES_PER_DAY = 288
 

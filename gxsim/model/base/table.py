@@ -15,11 +15,9 @@ from types import NoneType, UnionType
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeAliasType, get_args, get_origin
 
 from msgspec import Struct
+lazy import pandas  # importing it is slow
 
 SOONEST_S = 1e-6  # a fault at 0 starts here, after the initial state is recorded; tables show it as 0
-
-if TYPE_CHECKING:
-    import pandas
 
 UNITS = {  # by column name suffix
     "per_s": "per second",
@@ -317,9 +315,7 @@ class Table[R: Row = Any]:
         return replace(self, columns={name: [*compress(cells, kept)] for name, cells in self._typed_columns.items()})
 
     def frame(self) -> pandas.DataFrame:
-        """Convert the table to a DataFrame. pandas is imported only here, because importing it is slow."""
-        import pandas
-
+        """Convert the table to a DataFrame."""
         frame = pandas.DataFrame(dict(self.columns))
         if len(self):
             return frame
