@@ -42,14 +42,12 @@ class DeniedHop:
 class DeniedPath:
     """The ``share`` (0 to 1) of requests on ``path`` that NetworkPolicies make fail, and the ``hops``, worst first.
 
-    ``at_risk`` are calls that may be denied, depending on an address or node that the input lacks. They are not
-    included in the share.
+    Calls whose denial depends on an address or node that the input lacks count as allowed.
     """
 
     path: str
     share: float
     hops: tuple[DeniedHop, ...] = ()
-    at_risk: tuple[CallDenial, ...] = ()
 
 
 def find_denied_paths(state: ClusterState, model: Model, only: Container[str] | None = None) -> list[DeniedPath]:
@@ -89,10 +87,8 @@ def _evaluate_routes(plan: TrafficPlan) -> Iterator[DeniedPath]:
             for (denial, certain), share in shares.items()
         ]
         hops.sort(key=lambda hop: -hop.share)
-        denials = (denial for hop_denials in route.denials.values() for denial in hop_denials.listed)
-        at_risk = dict.fromkeys(denial for denial in denials if denial.verdict.allowed)
         share = round(sum(shares.values(), 0.0), 9)
-        yield DeniedPath(path=route.path.name, share=share, hops=tuple(hops), at_risk=tuple(at_risk))
+        yield DeniedPath(path=route.path.name, share=share, hops=tuple(hops))
 
 
 def denied_shares_by_step(tree: CallTree) -> NDArray:

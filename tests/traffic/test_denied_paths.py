@@ -298,13 +298,12 @@ def test_what_depends_on_an_unknown_address_is_played_as_allowed_and_named(tmp_p
     assert "users to shop/web" in render(answer).foot.assumed[0]
 
 
-@pytest.mark.parametrize(("rules", "share", "doubts"), [([], 1, 0), ([{"from": [pods(app="proxy")]}], 0, 1)])
+@pytest.mark.parametrize(("rules", "share"), [([], 1), ([{"from": [pods(app="proxy")]}], 0)])
 def test_a_cluster_ip_refuses_users_only_if_it_admits_nothing(
-    tmp_path: Path, rules: list[Object], share: float, doubts: int
+    tmp_path: Path, rules: list[Object], share: float
 ) -> None:
     case = shop(tmp_path, policy({"app": "checkout"}, rules=rules), purchase={"steps": [CHECKOUT, CART]})
-    purchase = refused_paths(case)[1]
-    assert (purchase.share, len(purchase.at_risk)) == (share, doubts)
+    assert refused_paths(case)[1].share == share
 
 
 def test_a_caller_that_stands_for_another_is_not_judged(tmp_path: Path) -> None:
