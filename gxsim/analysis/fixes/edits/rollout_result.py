@@ -15,13 +15,13 @@ if TYPE_CHECKING:
     from gxsim.analysis.base.runs.preemption import Preemptor
     from gxsim.analysis.base.runs.runner import SimulationStart
     from gxsim.analysis.failures.outage.impact import Impact
+    from gxsim.analysis.fixes.edits.rollout_orders import RolloutOrders
     from gxsim.analysis.fixes.edits.rollout_tables import (
         DriftedNodeRow,
         HeldRolloutRow,
         PreemptedRow,
         UnreadyRolloutRow,
     )
-    from gxsim.analysis.fixes.edits.rollouts import RolloutOrders
     from gxsim.kube.state import ClusterState
     from gxsim.kube.state.timeline import Timeline
     from gxsim.model.base.object_ref import KindAndName

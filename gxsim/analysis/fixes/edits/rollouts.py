@@ -1,9 +1,8 @@
 """Summarise the effects of a rollout: stuck workloads, preempted pods and Service outages."""
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
-from copy import copy
 from dataclasses import dataclass, replace
-from functools import cache, cached_property, partial
+from functools import cache, partial
 from math import inf
 from typing import NamedTuple
 
@@ -12,16 +11,15 @@ from msgspec import structs
 
 from gxsim.analysis.base.runs.runner import SimulationStart
 from gxsim.analysis.base.state.service_status import find_unready_services
-from gxsim.analysis.failures.outage.competition import Competition
 from gxsim.analysis.failures.outage.effects import Effect
 from gxsim.analysis.failures.outage.find_impacts import find_origin, outage_impacts
 from gxsim.analysis.failures.outage.impact import Impact
 from gxsim.analysis.failures.outage.observed_run import ObservedRun
-from gxsim.analysis.failures.outage.races import OrderRuns, try_orders
 from gxsim.analysis.failures.outage.unprobed_starts import find_unprobed_starts
 from gxsim.analysis.fit.placement.place import Placed
 from gxsim.analysis.fit.utilisation.meter import LoadMeter, has_load
 from gxsim.analysis.fit.utilisation.over_time import find_overloads
+from gxsim.analysis.fixes.edits.rollout_orders import RolloutOrders
 from gxsim.analysis.fixes.edits.rollout_result import RolloutInterruption, RolloutResult
 from gxsim.analysis.fixes.edits.rollout_tables import (
     HeldRolloutRow,
@@ -377,33 +375,6 @@ def loses_control_plane(before: Placed, after: Placed) -> bool:
         if is_lost([old.nodes[node].name for node in member_nodes(old, group)], group.outside, needs_majority=True):
             return True
     return is_lost(model.control_plane.servers, model.control_plane.servers_outside, needs_majority=False)
-
-
-class RolloutOrders:
-    """The orders of the rollout of *case* that began at *start* and recorded *timeline*. They run on first use."""
-
-    def __init__(self, case: Case, start: SimulationStart, removed_nodes: Sequence[str], timeline: Timeline):
-        self.start, self._case, self._removed_nodes, self._timeline = start, case, removed_nodes, timeline
-
-    @cached_property
-    def can_preempt(self) -> bool:
-        """True if a new pod may preempt another one. Only then can an order take down a bystander."""
-        return Competition(self.start, self._timeline, APPLY_AT_S).can_preempt
-
-    @cached_property
-    def runs(self) -> OrderRuns:
-        case, removed_nodes = self._case, self._removed_nodes
-
-        def rerun(start: SimulationStart) -> Timeline:
-            return ManifestRollout(case, start, removed_nodes).timeline
-
-        return try_orders(self.start, self._timeline, rerun, from_s=APPLY_AT_S, draining=removed_nodes)
-
-    def with_runs(self, runs: OrderRuns) -> RolloutOrders:
-        """Return a copy that takes over *runs*, which include the order of this rollout."""
-        clone = copy(self)
-        clone.runs = replace(runs, shown=self.start.case.pod_order)
-        return clone
 
 
 def notes_on_unsettled(
