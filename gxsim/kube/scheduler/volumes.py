@@ -227,9 +227,8 @@ def provisioned_volume(state: ClusterState, claim: Claim, node: int) -> Volume:
     storage_class = next(c for c in state.cluster.storage_classes if c.name == claim.storage_class)
     affinity = provisioned_node_affinity(state, claim, storage_class.provisioner, node)
     volume = new_volume(state.cluster, claim, storage_class, affinity)
-    if (
-        volume.name in state.records.get_or_create(LostDisks).volumes
-    ):  # An earlier PVC with this name used that PV name.
+    # An earlier PVC with this name may have used that PV name.
+    if volume.name in state.records.get_or_create(LostDisks).volumes:
         return replace(volume, name=f"{volume.name}-{state.storage.deletions[claim.key]}")
     return volume
 

@@ -263,9 +263,8 @@ class InitialStateBuilder:
         if is_rejected:
             bind_by_node_name(state, row, state.node_index[pod.node_name])
         elif pod.node_name in state.node_index:
-            if (
-                template.ephemeral_volumes and pod.phase not in TERMINAL_PHASES
-            ):  # a bound pod proves that its PVCs exist
+            # A bound pod proves that its PVCs exist.
+            if template.ephemeral_volumes and pod.phase not in TERMINAL_PHASES:
                 for pvc in missing_ephemeral_claims(state, row):
                     state.storage.put_claim(pvc)
                 pod = replace(pod, template=pod.template.for_pod(pod.name))

@@ -265,10 +265,8 @@ def _with_scalings(
     if not (scalings := [change for change in changes if change.owner in owners]):
         return service
     scaled_s = np.array([scaling.time_s for scaling in scalings])
-    times_s, added = (
-        np.union1d(service.times_s, scaled_s),
-        np.cumsum([change.after - change.before for change in scalings]),
-    )
+    times_s = np.union1d(service.times_s, scaled_s)
+    added = np.cumsum([change.after - change.before for change in scalings])
     believed, answering = (
         at(service.times_s, levels, times_s).astype(np.int64) for levels in (service.believed, service.answering)
     )
@@ -276,9 +274,8 @@ def _with_scalings(
     initial_replicas = {change.owner: change.before for change in reversed(scalings)}
     replicas = sum(initial_replicas.values())
     is_off = (replicas + autoscaled == 0) & (answering == 0) & (len(initial_replicas) == len(owners))
-    if any(
-        isinstance(change, Resize) for change in scalings
-    ):  # replicas that did not serve at the start are removed first
+    if any(isinstance(change, Resize) for change in scalings):
+        # Replicas that did not serve at the start are removed first.
         autoscaled += max(0, replicas - service.answering_at_start)
     service = replace(service, times_s=times_s, believed=believed, answering=answering, autoscaled=autoscaled)
     is_off &= classify_endpoints(service, answering) == NONE

@@ -32,9 +32,8 @@ _IN_CLUSTER = re.compile(rf"(?<![\w.$%-])({_NAME}\.svc(?:\.{_NAME})?)(?::(\d{{1,
 _GO_MYSQL = re.compile(rf"@tcp\(({_NAME})(?::(\d{{1,5}}))?\)")  # go-sql-driver/mysql, "DSN (Data Source Name)"
 _BASH_SOCKET = re.compile(rf"/dev/tcp/({_NAME})/(\d{{1,5}})?")  # Bash Reference Manual, "Redirections"
 _REPLICA_OF = re.compile(rf"(?<![\w.])(?:replicaof|slaveof)[ \t]+({_NAME})[ \t]+(\d{{1,5}})")  # redis.conf
-_ORACLE = re.compile(
-    rf"oracle:thin:[^@\s]{{0,200}}@(?://)?({_NAME}):(\d{{1,5}})"
-)  # JDBC Developer's Guide, "Database URLs"
+# JDBC Developer's Guide, "Database URLs"
+_ORACLE = re.compile(rf"oracle:thin:[^@\s]{{0,200}}@(?://)?({_NAME}):(\d{{1,5}})")
 _SQL_SERVER = re.compile(  # SqlConnection.ConnectionString, keyword "Data Source"
     rf"(?i)(?:^|[;\"'])\s*(?:Server|Data Source)\s*=\s*(?:tcp:)?({_NAME})(?:\\\w+)?(?:,(\d{{1,5}}))?\s*;"
 )

@@ -415,9 +415,8 @@ class ProbeController:
         changed = False
         for pod in pods.tolist():
             node = int(state.pod_node[pod])
-            is_node_down = (
-                node >= 0 and state.node_down[node] > 0
-            )  # the pod may still reach what is partitioned with it
+            # On a node that is down, the pod may still reach what is partitioned with it.
+            is_node_down = node >= 0 and state.node_down[node] > 0
             unmet = [] if is_node_down else list(self._unmet(state, pod, dependencies, serving, now))
             waits = [_wait_kind(dependency) for dependency in unmet if dependency.blocks_startup]
             kinds = {dependency.kind for dependency in unmet}

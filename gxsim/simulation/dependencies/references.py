@@ -45,9 +45,8 @@ _LOOP = re.compile(r"\b(?:until|while)\s(.{1,1000}?)[;\n]\s*do\b(.{0,2000}?)\bdo
 _LOOP_EXIT = re.compile(r"\bbreak\b|\bexit 0")
 _WAITER = re.compile(r"\b(?:wait-for[\w.-]*|wait4x|dockerize)\s[^\n;&]*")
 _LOOKUP = re.compile(r"\b(?:nslookup|dig|getent)\s")
-_TOLERATES_FAILURE = re.compile(
-    r"\|\||\bdone\b|\bfi\b|;\s*(?:true|exit 0)\b"
-)  # a script that may succeed despite a failure
+# A script that may succeed despite a failure.
+_TOLERATES_FAILURE = re.compile(r"\|\||\bdone\b|\bfi\b|;\s*(?:true|exit 0)\b")
 # a script that writes configuration for other containers
 _WRITES = re.compile(r"\b(?:envsubst|sed|tee|cp|gomplate|confd)\s|>\s*(?!/dev/)[/$\"]")
 _POD = re.compile(r".+-\d+")  # a StatefulSet pod name

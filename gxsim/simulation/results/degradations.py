@@ -1,6 +1,6 @@
 """The table of network, disk, CPU and clock faults, and caveats on which of their effects are simulated."""
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from typing import Annotated
 
 import numpy as np
@@ -28,6 +28,7 @@ from gxsim.simulation.raft.conditions import RAFT_FAULT_ACTIONS
 from gxsim.simulation.raft.lost_voters import VOTER_LOST
 from gxsim.simulation.raft.profiles import describe_assumed_timeout
 from gxsim.simulation.raft.write_stalls import LEADERLESS, MIN_STALL_TIMEOUTS
+from gxsim.util.grouping import group_by
 from gxsim.util.kernels.intervals import at
 from gxsim.util.units import human_duration, listed
 
@@ -97,12 +98,8 @@ def fault_caveats(timeline: Timeline, model: Model, data_plane: Sequence[str]) -
 
     *data_plane* is the scenario's ``dataPlane`` list. Without ``traffic`` in it, some caveats suggest adding that.
     """
-    by_action = {action: [d for d in timeline.degradations if d.action == action] for action in CAVEATS}
-    caveats = [
-        describe(by_action[action], model, "traffic" in data_plane)
-        for action, describe in CAVEATS.items()
-        if by_action[action]
-    ]
+    by_action = group_by(timeline.degradations, lambda degradation: degradation.action)
+    caveats = [_degradation_caveat(by_action[action], data_plane) for action in CAVEAT_ORDER if action in by_action]
     actions = {event.action for event in timeline.fault_events if event.effect is FaultEffect.STOPS_ETCD}
     caveats += [ETCD_QUOTA_CAVEAT if action == OVER_QUOTA else QUORUM_LOSS_CAVEAT for action in sorted(actions)]
     caveats += [
@@ -110,9 +107,9 @@ def fault_caveats(timeline: Timeline, model: Model, data_plane: Sequence[str]) -
         _lost_voter_caveat(timeline),
         _reinstall_caveat(timeline),
         *_election_caveats(timeline, model),
+        empty_disk_caveat(timeline, model),
+        *map(describe_assumed_timeout, model.consensus_groups),
     ]
-    caveats += [empty_disk_caveat(timeline, model)]
-    caveats += [describe_assumed_timeout(group) for group in model.consensus_groups]
     return tuple(filter(None, caveats))
 
 
@@ -210,35 +207,32 @@ def _reinstall_caveat(timeline: Timeline) -> str:
     )
 
 
+CAVEAT_ORDER = (PARTITION, DELAY, LOSS, BANDWIDTH, DISK_SLOW, CPU_STRESS, CLOCK_SKEW)
 ENABLE_TRAFFIC_HINT = " Add dataPlane: [traffic] to the scenario to simulate requests."
 
 
-def _link_caveat(faults: Sequence[Degradation], model: Model, has_traffic: bool) -> str:
-    subject = {DELAY: "Network delay", LOSS: "Packet loss", PARTITION: "A partition"}[faults[0].action]
+def _degradation_caveat(faults: Sequence[Degradation], data_plane: Sequence[str]) -> str:
+    """Return the caveat for *faults*, which all have the same action."""
+    action, hint = faults[0].action, "" if "traffic" in data_plane else ENABLE_TRAFFIC_HINT
+    if action == CLOCK_SKEW:
+        return _clock_skew_caveat(faults)
+    if action == DISK_SLOW:
+        return (
+            "A slow disk delays consensus writes, and affects the control plane only if every etcd quorum includes "
+            "one. It does not affect database queries, image pulls or container starts."
+        )
+    if action == BANDWIDTH:
+        return f"A bandwidth limit affects only requests, each independently of the others.{hint}"
+    if action == CPU_STRESS:
+        return f"CPU stress delays only requests whose CPU time is known, from cpuTime, cpuBound or usage.{hint}"
+    subject = {DELAY: "Network delay", LOSS: "Packet loss", PARTITION: "A partition"}[action]
     return (
         f"{subject} affects requests, node heartbeats, consensus and ledger traffic. It does not affect image pulls, "
-        f"kubectl or database replication.{'' if has_traffic else ENABLE_TRAFFIC_HINT}"
+        f"kubectl or database replication.{hint}"
     )
 
 
-def _bandwidth_caveat(_: Sequence[Degradation], model: Model, has_traffic: bool) -> str:
-    hint = "" if has_traffic else ENABLE_TRAFFIC_HINT
-    return f"A bandwidth limit affects only requests, each independently of the others.{hint}"
-
-
-def _slow_disk_caveat(_: Sequence[Degradation], model: Model, has_traffic: bool) -> str:
-    return (
-        "A slow disk delays consensus writes, and affects the control plane only if every etcd quorum includes "
-        "one. It does not affect database queries, image pulls or container starts."
-    )
-
-
-def _cpu_stress_caveat(_: Sequence[Degradation], model: Model, has_traffic: bool) -> str:
-    caveat = "CPU stress delays only requests whose CPU time is known, from cpuTime, cpuBound or usage."
-    return f"{caveat}{'' if has_traffic else ENABLE_TRAFFIC_HINT}"
-
-
-def _clock_skew_caveat(faults: Sequence[Degradation], model: Model, has_traffic: bool) -> str:
+def _clock_skew_caveat(faults: Sequence[Degradation]) -> str:
     """Return the caveat for clock skew. Elections use monotonic clocks, so only timestamps that others check matter."""
     worst_s = float(np.max([abs(degradation.amount) for degradation in faults]))
     bounds = (
@@ -253,14 +247,3 @@ def _clock_skew_caveat(faults: Sequence[Degradation], model: Model, has_traffic:
         "election, Raft and Prometheus are unaffected. Expiry of certificates and DNS records is not "
         f"simulated.{stamps}"
     )
-
-
-CAVEATS: dict[str, Callable[[Sequence[Degradation], Model, bool], str]] = {
-    PARTITION: _link_caveat,
-    DELAY: _link_caveat,
-    LOSS: _link_caveat,
-    BANDWIDTH: _bandwidth_caveat,
-    DISK_SLOW: _slow_disk_caveat,
-    CPU_STRESS: _cpu_stress_caveat,
-    CLOCK_SKEW: _clock_skew_caveat,
-}

@@ -63,9 +63,9 @@ LAGS = TableSchema.of(LagRow, "lags", given_by=("gxsim run", "gxsim lose", "gxsi
 def projection_table(health: Health) -> Table[ProjectionRow]:
     """Build the table ``projections``, with one row per channel in the input."""
     finder, horizon_s, rows = RootCauseFinder(health), health.timeline.horizon_s, []
-    for ledger in (
-        candidate for candidate in health.model.ledgers if Vertex(CHANNEL, "", candidate.name) in health.graph.vertices
-    ):
+    for ledger in health.model.ledgers:
+        if Vertex(CHANNEL, "", ledger.name) not in health.graph.vertices:
+            continue
         dependencies = list(projection_dependencies(ledger, health.model, health.graph.workloads))
         longest = max(
             _pauses(ledger, dependencies, health), key=lambda pause: min(pause[1], horizon_s) - pause[0], default=None

@@ -91,9 +91,8 @@ DOCUMENTED_LOAD = TableSchema.of(DocumentedLoadRow, "documented_load")
 class NodeLoad(Struct, frozen=True, kw_only=True):
     """The load of each node at several times.
 
-    ``loads`` maps ``requests``, ``limits`` and ``usage`` to (moments, nodes, 3) arrays of CPU, memory and local volume
-    size. Requests and limits count bound pods, as the scheduler does. Usage counts serving pods, plus the host's own
-    usage while it is up. The volume size is the same in all three.
+    ``loads`` maps ``requests``, ``limits`` and ``usage`` to (moments, nodes, 2) arrays of CPU and memory. Requests and
+    limits count bound pods, as the scheduler does. Usage counts serving pods, plus the host's own usage while it is up.
     """
 
     times_s: NDArray
@@ -106,7 +105,7 @@ class NodeLoad(Struct, frozen=True, kw_only=True):
 
     def usage(self, moment: int, node: int) -> tuple[int | None, int | None]:
         """Return the CPU (millicores) and memory (bytes) in use on *node* at the index *moment*; None if unknown."""
-        cpu, memory, _ = self.loads["usage"][moment, node].tolist()
+        cpu, memory = self.loads["usage"][moment, node].tolist()
         return (cpu, memory) if self.has_usage[moment, node] else (None, None)
 
 
@@ -116,8 +115,8 @@ def node_load(timeline: Timeline, model: Model, times_s: NDArray) -> NodeLoad:
     limits = state.template_limits[state.pod_template]
     requests = state.template_requests[:, [CPU, MEMORY]][state.pod_template]
     usage, is_known = LoadedUsage(model.usage).for_all_pods(state)
-    host, volumes = host_usage(state, model.host_usage), _volume_bytes(state)
-    shape = (len(times_s), len(state.nodes), 3)
+    host = host_usage(state, model.host_usage)
+    shape = (len(times_s), len(state.nodes), 2)
     loads = {kind: np.zeros(shape, np.int64) for kind in KINDS_OF_LOAD}
     pods, running, with_usage = np.zeros((3, *shape[:2]), np.int64)
     for moment, time_s in enumerate(times_s):
@@ -132,12 +131,10 @@ def node_load(timeline: Timeline, model: Model, times_s: NDArray) -> NodeLoad:
         ):
             for resource in range(2):  # one column at a time is ten times faster
                 np.add.at(loads[kind][moment, :, resource], node[counted], amounts[:, resource][counted])
-        loads["usage"][moment, :, :2] += host * (timeline.at("node_down", time_s) == 0)[:, None]
+        loads["usage"][moment] += host * (timeline.at("node_down", time_s) == 0)[:, None]
         np.add.at(pods[moment], node[bound], 1)
         np.add.at(running[moment], node[bound & serving], 1)
         np.add.at(with_usage[moment], node[bound & serving & is_known], 1)
-        for kind in KINDS_OF_LOAD:
-            loads[kind][moment, :, 2] = volumes
     is_idle = (running == 0) & with_usage.any(axis=0)  # the node has lost the pods with known usage
     return NodeLoad(
         times_s=np.asarray(times_s, float),
@@ -209,7 +206,7 @@ def has_disk_size(state: ClusterState) -> NDArray[np.bool_]:
 def node_table(state: ClusterState, load: NodeLoad, moments: tuple[str, ...]) -> Table[NodeLoadRow]:
     """Build the table ``nodes``, with one row per node and time in *load*. *moments* labels those times."""
     allocatable, has_size, peak_requests = list_allocatable(state), has_disk_size(state), load.peak_requests()
-    rows = []
+    rows, volumes_bytes = [], _volume_bytes(state).tolist()
     for node, node_object in enumerate(state.nodes):
         for moment, label in enumerate(moments):
             requests, limits = (load.loads[kind][moment, node].tolist() for kind in ("requests", "limits"))
@@ -227,7 +224,7 @@ def node_table(state: ClusterState, load: NodeLoad, moments: tuple[str, ...]) ->
                 limits_memory_bytes=limits[1],
                 usage_cpu_milli=usage[0],
                 usage_memory_bytes=usage[1],
-                volumes_bytes=requests[2],
+                volumes_bytes=volumes_bytes[node],
                 allocatable_cpu_milli=allocatable[node][0],
                 allocatable_memory_bytes=allocatable[node][1],
                 allocatable_disk_bytes=int(state.allocatable[node, STORAGE]) if has_size[node] else None,
@@ -254,7 +251,7 @@ def documented_load_table(state: ClusterState, load: NodeLoad, model: Model) -> 
         if node is None:
             continue
         cpu, memory = load.usage(0, node)
-        requests = [int(amount) for amount in load.loads["requests"][0, node, :2]]
+        requests = load.loads["requests"][0, node].tolist()
         rows.append(
             DocumentedLoadRow(
                 node=entry.node,

@@ -380,12 +380,9 @@ def find_cached_image_recoveries(timeline: Timeline, fates: Iterable[PodFateRow]
     names, clauses = {name for _, name in moved}, dict[str, str]()
     for pod in find_pods_named(state, names):
         fate = moved.get((pod_workload_key(state, pod), state.pod_names[pod]))
-        if (
-            fate
-            and fate.serving_s is not None
-            and fate.workload not in clauses
-            and (needed := list(_unpullable_images(state, pod)))
-        ):
+        if not fate or fate.serving_s is None or fate.workload in clauses:
+            continue
+        if needed := list(_unpullable_images(state, pod)):
             is_up = timeline.at("node_down", fate.serving_s) == 0
             holders = [node for node, up in enumerate(is_up) if up and all(images.has(state, node, i) for i in needed)]
             if state.node_index[fate.successor_node] in holders:

@@ -35,10 +35,8 @@ STUCK_MESSAGES = {  # by the cause that blocks the new pods
     Cause.LOCAL_IMAGE: "its new image is not in any registry",
     Cause.IMAGE_NEVER_PULLED: "its new image is not on the node",
 }
-BAD_RELEASE_MESSAGES = {
-    CRASH: "its new pods crash",
-    NEVER_READY: STUCK_MESSAGES[Cause.NOT_READY],
-}  # by the configured behaviour of a bad release
+# By the configured behaviour of a bad release.
+BAD_RELEASE_MESSAGES = {CRASH: "its new pods crash", NEVER_READY: STUCK_MESSAGES[Cause.NOT_READY]}
 
 
 class StalledRollout(NamedTuple):
@@ -158,9 +156,8 @@ def _stuck_deployments(state: ClusterState, reasons: PodReasons) -> Iterator[tup
         if owner.kind != "ReplicaSet" or owner.parent == NO_OWNER or owner.deleted:
             continue
         deployment = state.owners[owner.parent]
-        is_under_way = (
-            _has_new_template(deployment) and complete.get(owner.parent) != row
-        )  # even without Ready old pods
+        # A rollout can be under way even without Ready old pods.
+        is_under_way = _has_new_template(deployment) and complete.get(owner.parent) != row
         desired = owner.replicas if is_under_way else min(owner.replicas, all_ready[owner.parent])
         if ready[row] >= desired or template_hash(owner.template) != template_hash(deployment.template):
             continue

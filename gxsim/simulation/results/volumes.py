@@ -62,9 +62,8 @@ def volume_table(timeline: Timeline, model: Model) -> Table[NodeVolumeRow]:
         disk = current.get((location.namespace, location.workload, "disk lost"))
         store = disk.store if disk else None
         replicated = bool(store and store.replicas) or bool(backup and backup.replicated)
-        row = (
-            lost[location.claim].node if location.claim in lost else location.node
-        )  # not the node of a new, empty volume
+        # A lost volume counts for its old node, not for that of the new, empty one.
+        row = lost[location.claim].node if location.claim in lost else location.node
         rows.append(
             NodeVolumeRow(
                 claim=location.claim,

@@ -37,21 +37,15 @@ def _apply_resizes(series: ServiceSeries, resizes: Sequence[Resize]) -> tuple[Se
     """Add the times of *resizes* to *series*. Also return a mask of when the workload wants any replicas."""
     if not resizes:
         return series, np.ones(len(series.times_s), bool)
-    resized_s, replicas = (
-        np.array([resize.time_s for resize in resizes]),
-        np.array([resize.after for resize in resizes]),
-    )
+    resized_s = np.array([resize.time_s for resize in resizes])
+    replicas = np.array([resize.after for resize in resizes])
     times_s = np.union1d(series.times_s, resized_s)
     believed, answering = (at(series.times_s, levels, times_s) for levels in (series.believed, series.answering))
     series = replace(series, times_s=times_s, believed=believed, answering=answering, autoscaled=None)
     return series, at(resized_s, replicas, times_s, blank=resizes[0].before) > 0
 
 
-KINDS_WITHOUT_REPLICAS = (
-    "DaemonSet",
-    "Job",
-    "CronJob",
-)  # these have no replica count, so their active pods count as desired
+KINDS_WITHOUT_REPLICAS = ("DaemonSet", "Job", "CronJob")  # their active pods count as desired
 
 
 class WorkloadStatusRow(Row, frozen=True):

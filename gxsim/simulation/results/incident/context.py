@@ -1,7 +1,7 @@
 """What all parts of the incident timeline share: the entry type, name lookups, pod events and their bursts."""
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 
@@ -58,9 +58,7 @@ class IncidentContext:
         self._served = [service for service in state.cluster.services if all_member_pods(members[service.key])]
         self.service_names = [service.key for service in self._served]
         self._services: dict[tuple[str, tuple[str, ...]], tuple[str, ...]] = {}
-        self._services_by_pod: list[list[int]] = [
-            [] for _ in state.pod_names
-        ]  # for each pod, indices into service_names
+        self._services_by_pod = [list[int]() for _ in state.pod_names]  # indices into service_names
         for position, name in enumerate(self.service_names):
             for pod in all_member_pods(members[name]):
                 self._services_by_pod[pod].append(position)
@@ -95,10 +93,10 @@ class IncidentContext:
         """Return the distinct names of the node rows *nodes*, in order, skipping PENDING."""
         return [self.state.nodes[node].name for node in dict.fromkeys(int(node) for node in nodes) if node != PENDING]
 
-    def objects(self, events: PodEvents, detail: str = "") -> tuple[AffectedObject, ...]:
+    def objects(self, events: PodEvents) -> tuple[AffectedObject, ...]:
         """Return an affected object for each pod in *events*, with its node."""
         pairs = zip(events.pods.tolist(), events.nodes.tolist(), strict=True)
-        return tuple(("Pod", self.state.pod_key(pod), self.state.node_name(node), detail) for pod, node in pairs)
+        return tuple(("Pod", self.state.pod_key(pod), self.state.node_name(node), "") for pod, node in pairs)
 
     def describe_pods(self, pods: NDArray, noun: str = "pod") -> str:
         """Describe *pods*, as in ``pod shop/web-1``, ``3 pods of shop/web`` or ``19 pods``."""
@@ -123,15 +121,16 @@ def _without_routine(by_type: dict[str, PodEvents], jobs: JobPods) -> dict[str, 
     return notable | {"deleted": deleted[~is_of_job | (jobs.ended_s[deleted.pods] >= deleted.times_s)]}
 
 
-def split_into_bursts(events: PodEvents, keys: NDArray | None = None) -> Iterator[PodEvents]:
-    """Split *events* into bursts: series of events that follow each other within ``BURST_GAP_S``.
+def group_into_bursts[T](items: Sequence[T], get_time_s: Callable[[T], float]) -> Iterator[Sequence[T]]:
+    """Split the chronological *items* into bursts: series that follow each other within ``BURST_GAP_S``."""
+    for first, past in zip(*bursts(np.array([*map(get_time_s, items)]), BURST_GAP_S), strict=True):
+        yield items[first:past]
 
-    If *keys* (one per event) are given, split each key's events separately.
-    """
-    for key in [None] if keys is None else np.unique(keys).tolist():
-        matching = events if keys is None else events[keys == key]
-        for first, past in zip(*bursts(matching.times_s, BURST_GAP_S), strict=True):
-            yield matching[slice(first, past)]
+
+def split_into_bursts(events: PodEvents) -> Iterator[PodEvents]:
+    """Split pod *events* into bursts."""
+    for first, past in zip(*bursts(events.times_s, BURST_GAP_S), strict=True):
+        yield events[first:past]
 
 
 def burst_span(events: PodEvents) -> tuple[float, float]:
@@ -156,6 +155,9 @@ class PodEvents:
 
     def __len__(self) -> int:
         return len(self.times_s)
+
+    def sorted_by_time(self) -> PodEvents:
+        return self[np.argsort(self.times_s, kind="stable")]
 
 
 def find_pod_events(timeline: Timeline) -> dict[str, PodEvents]:
@@ -187,10 +189,8 @@ def find_pod_events(timeline: Timeline) -> dict[str, PodEvents]:
         "ready": lives & (ready > 0) & (was["pod_ready"] == 0),
     }
     died_s = np.where(serving > 0, np.nan, _latest_marked_s(times, first, dies))
-    return {
-        event_type: _select_events(mask & (times > 0.0), times, rows, node.astype(np.int64), died_s)
-        for event_type, mask in masks.items()
-    }
+    changed = PodEvents(times, rows, node.astype(np.int64), died_s)
+    return {event_type: changed[mask & (times > 0.0)].sorted_by_time() for event_type, mask in masks.items()}
 
 
 def _latest_marked_s(times: NDArray, first: NDArray[np.bool_], marked: NDArray[np.bool_]) -> NDArray:
@@ -205,11 +205,3 @@ def _latest_marked_s(times: NDArray, first: NDArray[np.bool_], marked: NDArray[n
     start = np.maximum.accumulate(np.where(first, index, 0))
     latest = np.maximum.accumulate(np.where(marked, index, -1))
     return np.where(latest >= start, times[latest], np.nan)
-
-
-def _select_events(
-    mask: NDArray[np.bool_], times: NDArray, rows: NDArray, nodes: NDArray, died_s: NDArray
-) -> PodEvents:
-    """Return the pod changes that *mask* selects as PodEvents, sorted by time. All arguments are parallel arrays."""
-    order = np.argsort(times[mask], kind="stable")
-    return PodEvents(times[mask][order], rows[mask][order], nodes[mask][order], died_s[mask][order])

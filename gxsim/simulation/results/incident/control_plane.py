@@ -2,6 +2,7 @@
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from operator import attrgetter, itemgetter
 
 import numpy as np
 
@@ -18,18 +19,18 @@ from gxsim.simulation.raft.lost_voters import VOTER_LOST
 from gxsim.simulation.reasons import Cause, Reason
 from gxsim.simulation.results.degradations import describe_slow_etcd
 from gxsim.simulation.results.incident.context import (
-    BURST_GAP_S,
     CONTROL_PLANE,
     PEOPLE,
     TRUTH,
     IncidentContext,
     IncidentEntry,
+    group_into_bursts,
 )
 from gxsim.simulation.results.pod_reasons import admission_reason, etcd_reason
 from gxsim.simulation.results.quorum import QuorumSeries
-from gxsim.util.kernels.intervals import bursts, runs
+from gxsim.util.kernels.intervals import runs
 from gxsim.util.kernels.quorum import majority
-from gxsim.util.units import counted, human_duration, listed
+from gxsim.util.units import counted, human_duration, listed, plural
 
 # Event reasons that other entries already cover, or that are not worth reporting.
 IGNORED_REASONS = frozenset(
@@ -51,11 +52,7 @@ EVENT_TEMPLATES: dict[str, tuple[str, str, str]] = {
     "ImagePullBackOff": (CONTROL_PLANE, "event", "images of {who} cannot be pulled"),
     "ErrImageNeverPull": (CONTROL_PLANE, "event", "images of {who} are not on the node, and imagePullPolicy is Never"),
     "ProgressDeadlineExceeded": (CONTROL_PLANE, "event", "the rollout of {who} exceeds its progress deadline"),
-    "DeploymentRollbackRevisionNotFound": (
-        CONTROL_PLANE,
-        "refused",
-        "{who} has no previous revision to roll back to",
-    ),
+    "DeploymentRollbackRevisionNotFound": (CONTROL_PLANE, "refused", "{who} has no previous revision to roll back to"),
     "NodeDrained": (PEOPLE, "event", "the drain of {who} completes"),
     "DrainFailed": (PEOPLE, "event", "the drain of {who} is abandoned"),
     "NodeHasDiskPressure": (CONTROL_PLANE, "noticed", "{who} report{s} DiskPressure"),
@@ -69,11 +66,7 @@ EVENT_TEMPLATES: dict[str, tuple[str, str, str]] = {
     "ImageGarbageCollected": (CONTROL_PLANE, "event", "the kubelet{n} on {who} garbage-collect{s} images"),
     "SystemOOM": (TRUTH, "dead", "{who} run{s} out of memory and invoke{s} the OOM killer"),
     "ServerExited": (TRUTH, "dead", "the K3s server{n} on {who} exit{s} because etcd cannot write"),
-    "LeaderElectionLost": (
-        CONTROL_PLANE,
-        "operation",
-        "{who} lose{s} leadership and cannot regain it: {message}",
-    ),
+    "LeaderElectionLost": (CONTROL_PLANE, "operation", "{who} lose{s} leadership and cannot regain it: {message}"),
     LEASE_NOT_NEWER: (
         CONTROL_PLANE,
         "degraded",
@@ -94,56 +87,42 @@ EVENT_TEMPLATES: dict[str, tuple[str, str, str]] = {
 
 def node_status_entries(context: IncidentContext) -> Iterator[IncidentEntry]:
     """Yield entries for nodes that are marked NotReady or Ready again, and for their NoExecute taints."""
-    changes, down = context.timeline.changes("node_ready"), context.timeline.changes("node_down")
-    times, nodes, ready = changes.times_s, changes.rows, changes.values == READY
-    before = dict.fromkeys(range(len(context.state.nodes)), True)
-    is_change = []
-    for row in range(len(times)):
-        node = int(nodes[row])
-        is_change.append(times[row] > 0 and bool(ready[row]) != before[node])
-        before[node] = bool(ready[row])
-    for is_ready, event in ((False, "noticed"), (True, "returned")):
-        matching = np.flatnonzero(np.array(is_change, bool) & (ready == is_ready))
-        for first, past in zip(*bursts(times[matching], BURST_GAP_S), strict=True):
-            rows = matching[first:past]
-            since = [_last_transition_s(*down.for_row(int(nodes[row])), float(times[row]), up=is_ready) for row in rows]
-            yield _node_status_entry(context, times[rows].tolist(), nodes[rows].tolist(), since, event)
+    changes = context.timeline.changes("node_ready")
+    is_ready = [True] * len(context.state.nodes)
+    transitions: dict[str, list[tuple[float, int]]] = {"noticed": [], "returned": []}
+    for time_s, node, status in zip(changes.times_s.tolist(), changes.rows.tolist(), changes.values, strict=True):
+        was_ready, is_ready[node] = is_ready[node], status == READY
+        if time_s > 0 and is_ready[node] != was_ready:
+            transitions["returned" if is_ready[node] else "noticed"].append((time_s, node))
+    for event, marked in transitions.items():
+        for burst in group_into_bursts(marked, itemgetter(0)):
+            yield _node_status_entry(context, burst, event)
     yield from _taint_entries(context)
 
 
-def _node_status_entry(
-    context: IncidentContext, times: list[float], nodes: list[int], since: Sequence[float | None], event: str
-) -> IncidentEntry:
-    """Build the entry for *nodes* that are marked NotReady (*event* is ``noticed``) or Ready again at *times*.
-
-    *since* holds when each node really failed or recovered, or None if that is unknown.
-    """
-    names = context.node_names(nodes)
-    is_single = len(names) == 1
-    delays_s = [t - s for t, s in zip(times, since, strict=True) if s is not None and t >= s]
-    predicate = f"{'is' if is_single else 'are'} marked {'NotReady' if event == 'noticed' else 'Ready again'}"
-    late = f", {human_duration(max(delays_s))} after the failure" if delays_s else ""
-    unready = context.pod_events["unready"]
+def _node_status_entry(context: IncidentContext, burst: Sequence[tuple[float, int]], event: str) -> IncidentEntry:
+    """Build the entry for a *burst* of (time, node row) that are marked NotReady (``noticed``) or Ready again."""
+    from_s, to_s, nodes = burst[0][0], burst[-1][0], [node for _, node in burst]
+    names, unready = context.node_names(nodes), context.pod_events["unready"]
+    subject = f"{listed(names)} {plural(len(names), 'is', 'are')}"
     if event == "noticed":
-        near = (unready.times_s >= times[0]) & (unready.times_s <= times[-1] + 1.0) & np.isin(unready.nodes, nodes)
-        marked_pods = unready[near]
-        marked = f", along with {counted(len(marked_pods), 'pod')}" if len(marked_pods) else ""
-        sentence = f"{listed(names)} {predicate}{late}{marked}"
-        services = context.services_for_pods(marked_pods.pods)
-        objects = context.objects(marked_pods)
+        pods = unready[(unready.times_s >= from_s) & (unready.times_s <= to_s + 1.0) & np.isin(unready.nodes, nodes)]
+        delays_s = [delay_s for time_s, node in burst if (delay_s := _time_down_s(context, node, time_s)) is not None]
+        sentence = f"{subject} marked NotReady"
+        sentence += f", {human_duration(max(delays_s))} after the failure" if delays_s else ""
+        sentence += f", along with {counted(len(pods), 'pod')}" if len(pods) else ""
     else:
-        sentence, services, objects = f"{listed(names)} {predicate}", (), ()
-    objects = (*(("Node", name, name, "") for name in names), *objects)
-    return IncidentEntry(
-        times[0], CONTROL_PLANE, event, listed(names), sentence, times[-1], len(names), objects, services
-    )
+        pods, sentence = unready[:0], f"{subject} marked Ready again"
+    objects = (*(("Node", name, name, "") for name in names), *context.objects(pods))
+    services = context.services_for_pods(pods.pods)
+    return IncidentEntry(from_s, CONTROL_PLANE, event, listed(names), sentence, to_s, len(names), objects, services)
 
 
-def _last_transition_s(times: np.ndarray, values: np.ndarray, until_s: float, *, up: bool) -> float | None:
-    """Return when the node last went down (or came *up*) by *until_s*, from its ``node_down`` changes; else None."""
-    begun, _ = runs((values == 0) if up else (values > 0))
-    begins = [float(times[i]) for i in begun if 0 < times[i] <= until_s]
-    return begins[-1] if begins else None
+def _time_down_s(context: IncidentContext, node: int, time_s: float) -> float | None:
+    """Return how long before *time_s* the *node* last went down, or None if it has not during the run."""
+    times_s, faults = context.timeline.changes("node_down").for_row(node)
+    begun, _ = runs(faults > 0)
+    return min((time_s - failed_s for failed_s in times_s[begun].tolist() if 0 < failed_s <= time_s), default=None)
 
 
 def _taint_entries(context: IncidentContext) -> Iterator[IncidentEntry]:
@@ -153,12 +132,10 @@ def _taint_entries(context: IncidentContext) -> Iterator[IncidentEntry]:
         if level[0] == "taint" and level[3] == "NoExecute":
             times, values = context.timeline.levels(*level)
             added += [(float(t), level[1], level[2]) for t, on in zip(times, values, strict=True) if on and t > 0]
-    added.sort()
-    for first, past in zip(*bursts(np.array([t for t, _, _ in added]), BURST_GAP_S), strict=True):
-        burst = added[first:past]
+    for burst in group_into_bursts(sorted(added), itemgetter(0)):
         names, keys = list(dict.fromkeys(node for _, node, _ in burst)), list(dict.fromkeys(key for _, _, key in burst))
         waits = [wait for t, node, key in burst for wait in _tolerations(context, t, node, key)]
-        statement = f"{listed(names)} {'is' if len(names) == 1 else 'are'} tainted {listed(keys)}:NoExecute"
+        statement = f"{listed(names)} {plural(len(names), 'is', 'are')} tainted {listed(keys)}:NoExecute"
         suffix = f"; {_describe_tolerations(waits)}" if waits else ""
         objects = tuple(("Node", name, name, "") for name in names)
         yield IncidentEntry(
@@ -183,12 +160,13 @@ def _describe_tolerations(waits: Sequence[float]) -> str:
     if finite:
         commonest = max(set(finite), key=lambda wait: (finite.count(wait), wait))
         count = finite.count(commonest)
-        verb = "tolerates" if count == 1 else "tolerate"
-        negation = "does not tolerate it" if count == 1 else "do not tolerate it"
-        predicate = f"{verb} it for {human_duration(commonest)}" if commonest > 0 else negation
+        if commonest > 0:
+            predicate = f"{plural(count, 'tolerates', 'tolerate')} it for {human_duration(commonest)}"
+        else:
+            predicate = f"{plural(count, 'does', 'do')} not tolerate it"
         parts.append(f"{counted(count, 'pod')} {predicate}")
     if unlimited:
-        clause = f"{counted(unlimited, 'pod')} tolerate{'s' if unlimited == 1 else ''} it indefinitely"
+        clause = f"{counted(unlimited, 'pod')} {plural(unlimited, 'tolerates', 'tolerate')} it indefinitely"
         parts.append(f"{unlimited} indefinitely" if finite and commonest > 0 else clause)
     return ", ".join(parts)
 
@@ -203,14 +181,12 @@ def availability_entries(context: IncidentContext, groups: Sequence[QuorumSeries
         "apiserver_up": ("the API server is down", "the API server recovers"),
         "control_plane": ("the control plane is degraded", "the control plane recovers"),
     }
-    reported: set[tuple[float, bool]] = set()
+    reported: set[tuple[float, bool]] = set()  # each outage is reported once, by its cause
     for name, (down, up) in words.items():
         times, values = context.timeline.levels(name)
         for i in range(1, len(times)):
             moment = (float(times[i]), bool(values[i]))
-            if (
-                bool(values[i]) != bool(values[i - 1]) and moment not in reported
-            ):  # report each outage once, by its cause
+            if bool(values[i]) != bool(values[i - 1]) and moment not in reported:
                 reported.add(moment)
                 text = up if values[i] else down or str(etcd_reason(context.timeline, moment[0]))
                 if name == "control_plane" and not values[i]:
@@ -227,9 +203,9 @@ def _quorum_entries(groups: Sequence[QuorumSeries]) -> Iterator[IncidentEntry]:
         for i in range(1, len(group.times_s))
         if group.up[i] != group.up[i - 1]
     )
-    for first, past in zip(*bursts(np.array([t for t, _ in points]), BURST_GAP_S), strict=True):
-        from_s, to_s = points[first][0], points[past - 1][0]
-        changed = [groups[number] for number in sorted({number for _, number in points[first:past]})]
+    for burst in group_into_bursts(points, itemgetter(0)):
+        from_s, to_s = burst[0][0], burst[-1][0]
+        changed = [groups[number] for number in sorted({number for _, number in burst})]
         lost, kept, whole = list[str](), list[str](), list[str]()
         for group in changed:
             begins, ends = np.searchsorted(group.times_s, [from_s, to_s], side="right")
@@ -259,8 +235,8 @@ def event_entries(context: IncidentContext) -> Iterator[IncidentEntry]:
             by_reason.setdefault(event.reason, []).append(event)
     for reason, same_reason in by_reason.items():
         same_reason.sort(key=lambda event: event.time_s)
-        for first, past in zip(*bursts(np.array([event.time_s for event in same_reason]), BURST_GAP_S), strict=True):
-            yield _event_entry(context, reason, same_reason[first:past])
+        for burst in group_into_bursts(same_reason, attrgetter("time_s")):
+            yield _event_entry(context, reason, burst)
 
 
 def format_object_counts(burst: Sequence[Event]) -> str:
@@ -283,8 +259,7 @@ def _event_entry(context: IncidentContext, reason: str, burst: Sequence[Event]) 
         text = "{cause} rejects Jobs of {who} (FailedCreate: {message})"
     elif (burst[0].kind, reason) == ("PersistentVolumeClaim", "FailedCreate"):
         text = "{cause} rejects PVC{n} {who} ({message})"
-    is_single = len(names) == 1
-    words = {"s": "s" if is_single else "", "n": "" if is_single else "s"}
+    words = {"s": plural(len(names), "s", ""), "n": plural(len(names), "", "s")}
     sentence = text.format(who=who, cause=_rejected_by(burst[0]), message=burst[0].message, **words)
     if burst[0].repeats and tries > len(names):
         sentence += f", {tries} attempts in {human_duration(to_s - from_s)}"

@@ -22,7 +22,7 @@ from gxsim.simulation.results.incident.context import (
 )
 from gxsim.util.grouping import group_by
 from gxsim.util.kernels.intervals import at
-from gxsim.util.units import counted, human_bytes, human_duration, listed
+from gxsim.util.units import counted, human_bytes, human_duration, listed, plural
 
 
 def fault_entries(context: IncidentContext) -> Iterator[IncidentEntry]:
@@ -38,8 +38,8 @@ def fault_entries(context: IncidentContext) -> Iterator[IncidentEntry]:
         known = [amounts[event.fault, time_s] for event in events if (event.fault, time_s) in amounts]
         domains = list(dict.fromkeys(event.domain for event in events if event.domain))
         named = _describe_targets(context, targets) + (f" ({listed(domains)})" if domains else "")
-        sentence = _sentence(kind.phrase, named, len(targets), known)
-        if not sentence:
+        sentence = kind.phrase.format(t=named, amount=listed(list(dict.fromkeys(known))))
+        if not sentence or (not targets and "{t}" in kind.phrase):
             continue
         lost = _events_at(context.pod_events["dead"], time_s) if begins else context.pod_events["dead"][:0]
         nodes = [context.state.node_index[name] for name in targets if name in context.state.node_index]
@@ -96,16 +96,6 @@ def _describe_targets(context: IncidentContext, targets: list[str]) -> str:
     )
 
 
-def _sentence(phrase: str, targets: str, count: int, amounts: list[str]) -> str:
-    """Fill in a fault's message template *phrase* with its *targets* and formatted *amounts*, such as a delay.
-
-    *count* is the number of targets. Return "" if it is 0 and the template refers to targets.
-    """
-    if not count and "{t}" in phrase:
-        return ""
-    return phrase.format(t=targets, amount=listed(list(dict.fromkeys(amounts))))
-
-
 def _events_at(events: PodEvents, time_s: float) -> PodEvents:
     first, past = np.searchsorted(events.times_s, [time_s, np.nextafter(time_s, np.inf)])
     return events[slice(first, past)]
@@ -114,11 +104,7 @@ def _events_at(events: PodEvents, time_s: float) -> PodEvents:
 def _describe_lost_pods(lost: PodEvents, fate: str) -> str:
     """Return a clause such as ``3 pods on it are down``. *fate* is "down" or "unreachable"."""
     pronoun = "it" if len(np.unique(lost.nodes)) < 2 else "them"
-    return f"{counted(len(lost), 'pod')} on {pronoun} {_be(len(lost))} {fate}"
-
-
-def _be(count: int) -> str:
-    return "is" if count == 1 else "are"
+    return f"{counted(len(lost), 'pod')} on {pronoun} {plural(len(lost), 'is', 'are')} {fate}"
 
 
 def _describe_unreachable_volumes(context: IncidentContext, nodes: list[int]) -> list[str]:
@@ -151,12 +137,11 @@ def undetected_failure_entries(context: IncidentContext) -> Iterator[IncidentEnt
         )
         services = context.services_for_pods(lost.pods[gets_traffic])
         nodes = _nodes_down(context, lost)
-        subject, is_single = listed(nodes) if nodes else context.describe_pods(lost.pods), len(nodes or lost) == 1
-        sentence = f"failure not yet detected: {subject} {'is' if is_single else 'are'} still Ready"
-        if gets_traffic.any():
-            verb = "receives" if gets_traffic.sum() == 1 else "receive"
-            endpoints = counted(int(gets_traffic.sum()), "failed endpoint")
-            sentence += f", and {endpoints} of {context.describe_services(services)} still {verb} traffic"
+        subject = listed(nodes) if nodes else context.describe_pods(lost.pods)
+        sentence = f"failure not yet detected: {subject} {plural(len(nodes or lost), 'is', 'are')} still Ready"
+        if count := int(gets_traffic.sum()):
+            endpoints = f"{counted(count, 'failed endpoint')} of {context.describe_services(services)}"
+            sentence += f", and {endpoints} still {plural(count, 'receives', 'receive')} traffic"
         yield IncidentEntry(
             time_s, CONTROL_PLANE, "unnoticed", subject, sentence, time_s, len(lost), context.objects(lost), services
         )

@@ -20,7 +20,7 @@ from gxsim.simulation.results.incident.context import (
     split_into_bursts,
 )
 from gxsim.simulation.results.incident.faults import draining_nodes
-from gxsim.util.units import counted, human_duration, listed
+from gxsim.util.units import counted, human_duration, listed, plural
 
 # the second stands for an eviction from a node that is being drained
 EVICTED, DRAINED = "EvictionByEvictionAPI", "EvictionByDrain"
@@ -37,40 +37,28 @@ DELETIONS = {
 
 def pod_entries(context: IncidentContext) -> Iterator[IncidentEntry]:
     """Yield an entry for each burst of pod changes, except those that a fault's own entry reports."""
-    yield from _simple_entries(context, "dead", _independent_failures(context), TRUTH, "{who} stop{v} responding")
-    yield from _simple_entries(
-        context, "unready", _independent_unready(context), CONTROL_PLANE, "{who} become{v} unready"
-    )
-    yield from _simple_entries(
-        context, "revived", context.pod_events["revived"], TRUTH, "{who} respond{v} again, not yet detected"
-    )
-    yield from _simple_entries(
-        context, "restarted", context.pod_events["restarted"], CONTROL_PLANE, "containers of {who} restart"
-    )
+    for event, events, layer, text in (
+        ("dead", _independent_failures(context), TRUTH, "{who} stop{v} responding"),
+        ("unready", _independent_unready(context), CONTROL_PLANE, "{who} become{v} unready"),
+        ("revived", context.pod_events["revived"], TRUTH, "{who} respond{v} again, not yet detected"),
+        ("restarted", context.pod_events["restarted"], CONTROL_PLANE, "containers of {who} restart"),
+    ):
+        for burst in split_into_bursts(events):
+            ending = plural(len(np.unique(burst.pods)), "s", "")
+            yield _entry(context, burst, layer, event, text.format(who=context.describe_pods(burst.pods), v=ending))
     yield from _endpoint_removal_entries(context)
     yield from _deletion_entries(context)
     yield from _creation_entries(context)
     yield from _ready_entries(context)
 
 
-def _simple_entries(
-    context: IncidentContext, event: str, events: PodEvents, layer: str, text: str
-) -> Iterator[IncidentEntry]:
-    """Yield an entry with this *event* type and *layer* for each burst in *events*, using the template *text*."""
-    for burst in split_into_bursts(events):
-        verb = "s" if len(np.unique(burst.pods)) == 1 else ""
-        yield _entry(context, burst, layer, event, text.format(who=context.describe_pods(burst.pods), v=verb))
-
-
-def _entry(
-    context: IncidentContext, burst: PodEvents, layer: str, event: str, sentence: str, detail: str = ""
-) -> IncidentEntry:
+def _entry(context: IncidentContext, burst: PodEvents, layer: str, event: str, sentence: str) -> IncidentEntry:
     """Build the entry for a *burst* of pod events of the type *event*, with the affected pods and Services.
 
-    *layer* fills the ``what`` column, such as "control plane". *detail* is attached to each pod.
+    *layer* fills the ``what`` column, such as "control plane".
     """
     first_s, last_s = burst_span(burst)
-    objects, services = context.objects(burst, detail), context.services_for_pods(burst.pods)
+    objects, services = context.objects(burst), context.services_for_pods(burst.pods)
     subject = context.describe_pods(burst.pods)
     return IncidentEntry(first_s, layer, event, subject, sentence, last_s, len(burst), objects, services)
 
@@ -105,10 +93,8 @@ def _endpoint_removal_entries(context: IncidentContext) -> Iterator[IncidentEntr
             suffix = (
                 f", {human_duration(longest_s)} after failing" if longest_s > MIN_DETECTION_DELAY_S else " immediately"
             )
-        count = counted(len(burst), "endpoint")
-        sentence = (
-            f"{count} of {context.describe_services(services)} {'is' if len(burst) == 1 else 'are'} removed{suffix}"
-        )
+        endpoints = f"{counted(len(burst), 'endpoint')} of {context.describe_services(services)}"
+        sentence = f"{endpoints} {plural(len(burst), 'is', 'are')} removed{suffix}"
         yield _entry(context, burst, CONTROL_PLANE, "withdrawn", sentence)
 
 
@@ -151,9 +137,7 @@ def _stuck_terminating_suffix(context: IncidentContext, burst: PodEvents) -> str
         for pod in burst.pods[(burst.nodes != PENDING) & is_down[burst.nodes]]
     ]
     stuck = kinds.count("StatefulSet")
-    if stuck == 1:
-        return "; 1 StatefulSet pod is stuck Terminating"
-    return f"; {stuck} StatefulSet pods are stuck Terminating" if stuck else ""
+    return f"; {counted(stuck, 'StatefulSet pod')} {plural(stuck, 'is', 'are')} stuck Terminating" if stuck else ""
 
 
 def _creation_entries(context: IncidentContext) -> Iterator[IncidentEntry]:
@@ -167,14 +151,15 @@ def _creation_entries(context: IncidentContext) -> Iterator[IncidentEntry]:
         placement = f": {_describe_placement(context, bound.nodes[soon])}" if soon.any() else ""
         unbound = "still Pending" if pending == len(burst) else f"{pending} still Pending"
         waits = f"{',' if placement else ':'} {unbound}" if pending else ""
-        sentence = f"{context.describe_pods(burst.pods)} {'are' if len(burst) > 1 else 'is'} created{placement}{waits}"
-        yield _entry(context, burst, CONTROL_PLANE, "created", sentence)
+        yield _entry(context, burst, CONTROL_PLANE, "created", f"{_pods_are(context, burst)} created{placement}{waits}")
     for burst in split_into_bursts(bound[~at_once]):
-        sentence = (
-            f"{context.describe_pods(burst.pods)} {'are' if len(burst) > 1 else 'is'} scheduled: "
-            f"{_describe_placement(context, burst.nodes)}"
-        )
+        sentence = f"{_pods_are(context, burst)} scheduled: {_describe_placement(context, burst.nodes)}"
         yield _entry(context, burst, CONTROL_PLANE, "bound", sentence)
+
+
+def _pods_are(context: IncidentContext, burst: PodEvents) -> str:
+    """Begin a sentence about *burst*, as in ``3 pods of shop/web are``."""
+    return f"{context.describe_pods(burst.pods)} {plural(len(burst), 'is', 'are')}"
 
 
 def _describe_placement(context: IncidentContext, nodes: NDArray) -> str:
@@ -188,8 +173,7 @@ def _describe_placement(context: IncidentContext, nodes: NDArray) -> str:
 def _ready_entries(context: IncidentContext) -> Iterator[IncidentEntry]:
     """Yield entries for pods that become Ready, separating new pods from recovered ones."""
     ready = context.pod_events["ready"]
-    new = context.state.pod_created_s[ready.pods] > 0
-    for burst in split_into_bursts(ready, new):
-        again = "" if context.state.pod_created_s[burst.pods[0]] > 0 else " again"
-        sentence = f"{context.describe_pods(burst.pods)} {'are' if len(burst) > 1 else 'is'} Ready{again}"
-        yield _entry(context, burst, CONTROL_PLANE, "ready", sentence)
+    is_new = context.state.pod_created_s[ready.pods] > 0
+    for events, status in ((ready[~is_new], "Ready again"), (ready[is_new], "Ready")):
+        for burst in split_into_bursts(events):
+            yield _entry(context, burst, CONTROL_PLANE, "ready", f"{_pods_are(context, burst)} {status}")

@@ -2,6 +2,7 @@
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
+from operator import itemgetter
 
 import numpy as np
 
@@ -12,13 +13,12 @@ from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.propagation import FAILS
 from gxsim.simulation.dependencies.root_cause import RootCauseFinder
 from gxsim.simulation.results.incident.context import (
-    BURST_GAP_S,
     MAX_LISTED_NAMES,
     SERVICE,
     IncidentContext,
     IncidentEntry,
+    group_into_bursts,
 )
-from gxsim.util.kernels.intervals import bursts
 from gxsim.util.units import counted, human_duration, listed
 
 # By endpoint level before and after: the entry type and the sentence.
@@ -39,7 +39,7 @@ DependencyTransition = tuple[float, graph.Vertex, float]  # the time, the object
 
 def service_entries(context: IncidentContext, series: Sequence[ServiceSeries]) -> Iterator[IncidentEntry]:
     """Yield an entry for each burst of Services that make the same transition between endpoint levels."""
-    transitions: dict[tuple[int, int], list[ServiceTransition]] = {}
+    transitions = defaultdict[tuple[int, int], list[ServiceTransition]](list)
     for number, service in enumerate(series):
         level = classify_endpoints(service, service.answering)
         is_passing = (
@@ -51,15 +51,10 @@ def service_entries(context: IncidentContext, series: Sequence[ServiceSeries]) -
         for i, before in zip(changed.tolist(), since, strict=False):
             if service.times_s[i] < context.timeline.horizon_s:
                 key = (int(level[i - 1]), int(level[i]))
-                transitions.setdefault(key, []).append(
-                    (float(service.times_s[i]), number, float(service.times_s[before]))
-                )
+                transitions[key].append((float(service.times_s[i]), number, float(service.times_s[before])))
     for key, same_kind in transitions.items():
-        same_kind.sort()
-        for first, past in zip(
-            *bursts(np.array([transition[0] for transition in same_kind]), BURST_GAP_S), strict=True
-        ):
-            yield _entry(key, same_kind[first:past], [service.name for service in series])
+        for burst in group_into_bursts(sorted(same_kind), itemgetter(0)):
+            yield _entry(key, burst, [service.name for service in series])
 
 
 def _entry(key: tuple[int, int], burst: Sequence[ServiceTransition], names: Sequence[str]) -> IncidentEntry:
@@ -68,23 +63,13 @@ def _entry(key: tuple[int, int], burst: Sequence[ServiceTransition], names: Sequ
     *names* holds the names of all Services by index.
     """
     event, text = TRANSITION_TEMPLATES[key]
-    affected = list(dict.fromkeys(names[number] for _, number, _ in burst))
-    is_single = len(affected) == 1
-    who = affected[0] if is_single else f"{counted(len(affected), 'Service')} ({listed(affected, MAX_LISTED_NAMES)})"
+    affected = tuple(dict.fromkeys(names[number] for _, number, _ in burst))
+    shown, is_single = listed(affected, MAX_LISTED_NAMES), len(affected) == 1
+    who = shown if is_single else f"{counted(len(affected), 'Service')} ({shown})"
     spent = human_duration(max(time_s - since_s for time_s, _, since_s in burst))
     first_s, last_s = burst[0][0], burst[-1][0]
     sentence = text.format(who=who, have="has" if is_single else "have", spent=spent)
-    return IncidentEntry(
-        first_s,
-        SERVICE,
-        event,
-        listed(affected, MAX_LISTED_NAMES),
-        sentence,
-        last_s,
-        len(affected),
-        (),
-        tuple(affected),
-    )
+    return IncidentEntry(first_s, SERVICE, event, shown, sentence, last_s, len(affected), services=affected)
 
 
 def dependency_entries(health: Health) -> Iterator[IncidentEntry]:
@@ -98,9 +83,8 @@ def dependency_entries(health: Health) -> Iterator[IncidentEntry]:
                 if to_s < health.timeline.horizon_s:
                     changes[WORKING_AGAIN, vertex.kind, ""].append((to_s, vertex, to_s - from_s))
     for (event, kind, root_cause), transitions in changes.items():
-        transitions.sort()
-        for begin, past in zip(*bursts(np.array([change[0] for change in transitions]), BURST_GAP_S), strict=True):
-            yield _dependency_entry(event, kind, root_cause, transitions[begin:past])
+        for burst in group_into_bursts(sorted(transitions), itemgetter(0)):
+            yield _dependency_entry(event, kind, root_cause, burst)
 
 
 def _dependency_entry(event: str, kind: str, root_cause: str, changes: Sequence[DependencyTransition]) -> IncidentEntry:
