@@ -204,11 +204,10 @@ class _Scraper:
         for (job, exporter), pages in self._pages.items():
             for name, stored in _stored_names(job, exporter):
                 source = _MetricSource(exporter, name, pages)
-                names = (
-                    [stored]
-                    if stored is not None
-                    else [dict(series.labels)[NAME] for series in self._read_source(source)]
-                )
+                if stored is not None:
+                    names = [stored]
+                else:
+                    names = [dict(series.labels)[NAME] for series in self._read_source(source)]
                 for stored_name in dict.fromkeys(filter(None, names)):
                     sources[stored_name].append(source)
         return sources
@@ -289,10 +288,8 @@ def scrape_notes(run: MonitoredRun, prometheus: Prometheus, assumptions: Iterabl
 
 def duplicate_job_notes(jobs_per_endpoint: Iterable[Iterable[ScrapeConfig]]) -> Iterator[Note]:
     """Yield a note for each assumed job that scrapes the same endpoint as a job from the input."""
-    pairs = dict.fromkeys(
-        pair for endpoint_jobs in jobs_per_endpoint for pair in permutations(dict.fromkeys(endpoint_jobs), 2)
-    )
-    for assumed, configured in pairs:
+    pairs = (*permutations(dict.fromkeys(jobs), 2) for jobs in jobs_per_endpoint)
+    for assumed, configured in dict.fromkeys(pairs):
         if configured.source and not assumed.source:
             reason = f"it duplicates job {configured.job_name}, so a rule without a job matcher sees each series twice"
             yield Note(category=ASSUMED, subject=f"job {assumed.job_name}", reason=reason, source=configured.source)

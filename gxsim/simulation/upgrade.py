@@ -181,11 +181,7 @@ class RollingUpgrade:
         state, attachments = self.run.state, self.run.components.attachments
         self.run.components.informer.sync(state)
         template_rows = state.pod_template[self.run.components.informer.pods_on(node)].tolist()
-        used = {
-            volume
-            for index in template_rows
-            for volume in attachments.attachable_volumes(state, state.templates[index])
-        }
+        used = {*attachments.attachable_volumes(state, state.templates[index]) for index in template_rows}
         return attachments.on_node[node] <= used
 
     def _reboot(self, node: int) -> Process:

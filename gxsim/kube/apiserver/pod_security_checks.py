@@ -415,11 +415,9 @@ def _require_field(reason: str, settings: Sequence[FieldSetting], requirement: s
     """
     pod_setting, *container_settings = settings
     unset = [setting for setting in container_settings if setting.value is None and pod_setting.value is None]
-    return (
-        CheckFailure(reason, f"pod or {_setters(unset)} {requirement}", _fixes([pod_setting], advice))
-        if unset
-        else None
-    )
+    if unset:
+        return CheckFailure(reason, f"pod or {_setters(unset)} {requirement}", _fixes([pod_setting], advice))
+    return None
 
 
 def _check_run_as_non_root(pod: CheckedPod) -> CheckFailure | None:

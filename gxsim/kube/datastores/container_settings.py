@@ -78,11 +78,9 @@ class SettingsReader(Struct):
         self._missing = []
         variables = self._variables(container, namespace)
         words = [*list_at(container, "command"), *list_at(container, "args")]
-        command = (
-            expand_shell_variables(_expand_kubelet_variables(" ".join(map(str, words)), variables), variables)
-            if words
-            else ""
-        )
+        command = ""
+        if words:
+            command = expand_shell_variables(_expand_kubelet_variables(" ".join(map(str, words)), variables), variables)
         mounts = objects_in(container.get("volumeMounts"))
         files = list(self._files(mounts, spec, namespace)) if mounts else []
         scripts = [expand_shell_variables(file.text, variables) for file in files if _is_run_by(command, file)]

@@ -143,9 +143,7 @@ class DeviceInventory:
         return False
 
     def _missing(self, kind: str, name: str, namespace: str = "") -> PodClaims:
-        rejected = (
-            ref for note in self.cluster.notes if note.code is NoteCode.INVALID_SELECTOR for ref in note.objects
-        )
+        rejected = (*note.objects for note in self.cluster.notes if note.code is NoteCode.INVALID_SELECTOR)
         is_rejected = any((ref.kind, ref.name) == (kind, name) and ref.namespace in ("", namespace) for ref in rejected)
         if not (is_rejected or self.cluster.has_exported(kind, namespace)):
             raise _UnsimulatedError(f"{kind} {name} is not in the input")

@@ -55,11 +55,10 @@ def enforcement_note(cluster: Cluster) -> Note | None:
     if cause and _shows_all_agents(cluster):
         reason = f"{cause}, and no other plugin enforces them, so all connections are allowed"
         return Note(category=NO_EFFECT, subject=SUBJECT, reason=reason, about=ABOUT_SERVICES)
-    doubt = (
-        f"{cause}, and the input shows no plugin that enforces them"
-        if cause
-        else "the input shows no network plugin that enforces them"
-    )
+    if cause:
+        doubt = f"{cause}, and the input shows no plugin that enforces them"
+    else:
+        doubt = "the input shows no network plugin that enforces them"
     reason = f"assumed to be enforced, but {doubt}"
     return Note(category=ASSUMED, subject=SUBJECT, reason=reason, about=ABOUT_SERVICES)
 

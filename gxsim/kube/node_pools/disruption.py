@@ -106,11 +106,9 @@ class NodeDecision:
     @property
     def action(self) -> ScaleDownAction:
         if self.blockers:
-            return (
-                ScaleDownAction.UNKNOWN
-                if all(blocker.cause.is_unknown for blocker in self.blockers)
-                else ScaleDownAction.KEEP
-            )
+            if all(blocker.cause.is_unknown for blocker in self.blockers):
+                return ScaleDownAction.UNKNOWN
+            return ScaleDownAction.KEEP
         return ScaleDownAction.REPLACE if self.replacement else ScaleDownAction.REMOVE
 
 

@@ -295,11 +295,7 @@ def idle_workloads(state: ClusterState) -> list[Owner]:
 
 def idle_services(state: ClusterState) -> set[str]:
     """Return the keys of the Services that select an idle workload, and no workload with replicas."""
-    services = [
-        service
-        for owner in idle_workloads(state)
-        for service in get_service_lookup(state).find_selecting(owner.template)
-    ]
+    services = [*get_service_lookup(state).find_selecting(owner.template) for owner in idle_workloads(state)]
     running = defaultdict[str, list[Owner]](list)
     for owner in state.owners if services else ():
         if owner.replicas and owner.parent == NO_OWNER and not owner.deleted:

@@ -144,9 +144,7 @@ def describe_pod_state(run: MonitoredRun, pod: int, time_s: float) -> str:
         return "is Pending"
     name = run.state.nodes[node].name
     if run.column("node_down", node).at(time_s):
-        return (
-            f"is on node {name}, which is cut off"
-            if pod_responds(run, pod).at(time_s)
-            else f"is on the failed node {name}"
-        )
+        if pod_responds(run, pod).at(time_s):
+            return f"is on node {name}, which is cut off"
+        return f"is on the failed node {name}"
     return "is not discovered or not reached by Prometheus" if pod_responds(run, pod).at(time_s) else "is down"

@@ -71,9 +71,7 @@ def parse_routing(part: ConfigNode) -> Routing:
     top, source = replace(part, has_secrets=True), part.source
     top.check_names(("route", "receivers", "inhibit_rules", *_INTERVAL_LISTS, *_IGNORED_SECTIONS))
     receivers = _read_by_name(top["receivers"].entries(), _parse_integrations)
-    intervals = _read_by_name(
-        [entry for name in _INTERVAL_LISTS for entry in top[name].entries()], _parse_time_intervals
-    )
+    intervals = _read_by_name([*top[name].entries() for name in _INTERVAL_LISTS], _parse_time_intervals)
     root = top["route"]
     if not root["receiver"].text():
         raise root.error('the root route needs a receiver; a receiver named null needs quotes: "null"')

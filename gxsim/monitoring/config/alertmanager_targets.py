@@ -400,11 +400,9 @@ def _minor_version(server: AlertmanagerServer) -> int | None:
 def _may_have_proxy(server: AlertmanagerServer) -> bool:
     """Return True if the pods of *server* have a container other than Alertmanager and its config reloader."""
     containers = _spec(server).get("containers")
-    names = (
-        [str(container.get("name")) for container in containers if isinstance(container, dict)]
-        if isinstance(containers, list)
-        else []
-    )
+    names = []
+    if isinstance(containers, list):
+        names = [str(container.get("name")) for container in containers if isinstance(container, dict)]
     if program := server.program:
         names = [
             container.name for container in program.template.containers if container.name != program.container.name

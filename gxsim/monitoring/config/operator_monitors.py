@@ -118,17 +118,12 @@ class MonitorReader:
         )
         process = "" if any(map(self._has_pods, services)) else _monitored_process(monitor, selector, namespaces)
         if process:
-            discoveries = (
-                [_process_discovery(process, selector, services)]
-                if self._can_discover_process(monitor, process, services)
-                else []
-            )
+            can_discover = self._can_discover_process(monitor, process, services)
+            discoveries = [_process_discovery(process, selector, services)] if can_discover else []
             self.service_jobs.add(JOB_BY_PROCESS[process])
         else:
             discoveries = [Discovery(role=role, namespaces=namespaces)]
-            discoveries += (
-                entry for pod in self._placeholder_pods for service in services for entry in pod.as_endpoints(service)
-            )
+            discoveries += (*pod.as_endpoints(service) for pod in self._placeholder_pods for service in services)
             self._note_unmatched(monitor, services, namespaces)
             self.objects.monitors.append(MonitorSelection(resource_key(monitor), selector, namespaces))
         for index, endpoint in enumerate(spec["endpoints"].entries()):
@@ -366,10 +361,7 @@ def _required_selector(spec: ConfigNode) -> LabelSelector:
 
 def _monitored_process(monitor: Document, selector: LabelSelector, namespaces: Sequence[str]) -> str:
     """Return the Kubernetes component that the name or selector of a ServiceMonitor refers to, or ""."""
-    names = [
-        object_name(monitor.value),
-        *(value for requirement in selector.requirements for value in requirement.values),
-    ]
+    names = [*requirement.values for requirement in selector.requirements] + [object_name(monitor.value)]
     for process, job in JOB_BY_PROCESS.items():
         is_named = any(f"-{name}".endswith(f"-{job}") for name in names)
         if is_named and (not namespaces or process_namespace(process) in namespaces):

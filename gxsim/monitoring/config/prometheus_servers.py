@@ -138,10 +138,8 @@ def configure_from_stored_file(
             configuration = parse_configuration(ConfigNode.root(file.document), server.defaults.namespace)
             objects.notes += configuration.notes
             patterns = [posixpath.normpath(posixpath.join(folder, name)) for name in configuration.rule_files]
-            files = dict.fromkeys(
-                match for pattern in patterns for match in _match_rule_files(objects, server, file, pattern)
-            )
-            groups = stored_groups(objects, list(files), configuration.query_offset_s)
+            files = [*_match_rule_files(objects, server, file, pattern) for pattern in patterns]
+            groups = stored_groups(objects, list(dict.fromkeys(files)), configuration.query_offset_s)
             return server.with_configuration(configuration).with_groups(groups)
     return server.with_groups(_mounted_groups(objects, server.program) if server.program else ())
 

@@ -269,11 +269,10 @@ def _failure_row(baseline: AlertBaseline, outcome: FailureOutcome, possible: Seq
         key=lambda delivery: delivery.notified_ms or 0,
         default=None,
     )
-    why_not = (
-        next((delivery.why_not for delivery in sent if delivery.why_not), "")
-        if outcome.firings
-        else _explain_no_alert(baseline, outcome)
-    )
+    if outcome.firings:
+        why_not = next((delivery.why_not for delivery in sent if delivery.why_not), "")
+    else:
+        why_not = _explain_no_alert(baseline, outcome)
     return AlertFailureRow(
         failure=failure.name,
         from_s=failure.from_s,
@@ -353,11 +352,9 @@ def _rule_row(
 ) -> AlertRuleRow:
     """Build the ``alert_rules`` row, with verdict and correction, for the rule at *rule_index*."""
     rule = baseline.watch.rules[rule_index]
-    correction = (
-        baseline.corrections[rule_index]
-        if rule_index in baseline.corrections and _should_report_correction(baseline, rule_index, outcomes)
-        else None
-    )
+    correction = None
+    if rule_index in baseline.corrections and _should_report_correction(baseline, rule_index, outcomes):
+        correction = baseline.corrections[rule_index]
     firsts = (
         (next((fired for fired in outcome.firings if fired.rule == rule_index), None), outcome) for outcome in outcomes
     )
@@ -436,11 +433,10 @@ def _baseline_verdict(baseline: AlertBaseline, rule_index: int, firings: Sequenc
     if _is_watchdog(baseline, rule_index):
         return ALWAYS, "watchdog; it reads no series"
     subjects = list(filter(None, dict.fromkeys(_subject(baseline, firing) for firing in firings)))
-    when = (
-        "continuously"
-        if any(firing.firing_s <= 0 and math.isinf(firing.ended_s) for firing in firings)
-        else "intermittently"
-    )
+    if any(firing.firing_s <= 0 and math.isinf(firing.ended_s) for firing in firings):
+        when = "continuously"
+    else:
+        when = "intermittently"
     for_subjects = f" for {listed(subjects, 2)}" if subjects else ""
     if unscraped := baseline.unscraped(rule_index):
         return WITHOUT_NEED, f"it fires {when} in the baseline: {unscraped}"

@@ -34,16 +34,12 @@ def denied_scrapes(run: MonitoredRun, setup: MonitoringSetup) -> Iterator[Denied
 
     Connections from its exporters to what they read are included.
     """
-    return _to_workload_denials(
-        run, (block for prometheus in setup.prometheuses for block in _scrape_blocks(run, prometheus))
-    )
+    return _to_workload_denials(run, (*_scrape_blocks(run, prometheus) for prometheus in setup.prometheuses))
 
 
 def denied_notifications(run: MonitoredRun, setup: MonitoringSetup) -> Iterator[DeniedConnection]:
     """Yield the denied connections from each Prometheus to its Alertmanagers, and from those to receivers."""
-    return _to_workload_denials(
-        run, (block for prometheus in setup.prometheuses for block in _notification_blocks(run, prometheus))
-    )
+    return _to_workload_denials(run, (*_notification_blocks(run, prometheus) for prometheus in setup.prometheuses))
 
 
 def may_deny_scrapes_since(run: MonitoredRun, setup: MonitoringSetup, since_s: float) -> bool:
@@ -150,10 +146,9 @@ def _notification_blocks(run: MonitoredRun, prometheus: Prometheus) -> Iterator[
         receivers = alertmanager.routing.receivers.values() if alertmanager.routing else ()
         for pod in workload_pods(run, alertmanager.workload):
             dependencies = (
-                dependency
+                *run.cached(notification_dependencies, pod, integration)
                 for receiver in receivers
                 for integration in receiver
-                for dependency in run.cached(notification_dependencies, pod, integration)
             )
             yield from (block for dependency in dependencies for block in dependency.blocks)
 

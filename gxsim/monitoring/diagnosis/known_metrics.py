@@ -62,9 +62,7 @@ def rule_expressions(replica: PrometheusReplica, rule: PrometheusRule) -> Iterat
 
 def scraped_selectors(replica: PrometheusReplica, rule: PrometheusRule) -> list[VectorSelector]:
     """Return the selectors of scraped metrics that *rule* reads, looking through recording rules."""
-    all_selectors = (
-        selector for expression in rule_expressions(replica, rule) for selector in find_selectors(expression)
-    )
+    all_selectors = (*find_selectors(expression) for expression in rule_expressions(replica, rule))
     return list(dict.fromkeys(selector for selector in all_selectors if selector.name not in replica.recording_rules))
 
 

@@ -257,9 +257,7 @@ def _explain_only_pending(
             PROMETHEUS_DOWN, f"Prometheus {inspector.replica.scraped.name} stops before {wait} has passed"
         )
     targets = (
-        target
-        for selector in scraped_selectors(inspector.replica, rule)
-        for target in matching_targets(inspector.replica, selector)
+        *matching_targets(inspector.replica, selector) for selector in scraped_selectors(inspector.replica, rule)
     )
     lookback_s = inspector.replica.scraped.prometheus.lookback_s
     if (interval_s := max((target.job.interval_s for target in targets), default=0.0)) > lookback_s:
@@ -282,11 +280,9 @@ class _ExpressionInspector:
     def explain_empty(self, part: Expression) -> NotFiringReason | None:
         """Explain why *part* is empty at all examined times, or return None if it has a result."""
         if isinstance(part, RangeSelector | Subquery):
-            return (
-                None
-                if self._has_result(FunctionCall("count_over_time", (part,)))
-                else self.explain_empty(children(part)[0])
-            )
+            if self._has_result(FunctionCall("count_over_time", (part,))):
+                return None
+            return self.explain_empty(children(part)[0])
         if self._has_result(part):
             return None
         if isinstance(part, VectorSelector):

@@ -109,11 +109,8 @@ class MonitoringObservation:
         """
         positions = {substitutes[rule]: position for position, rule in enumerate(self.rules) if rule in substitutes}
         replicas = self.replicas if substitutes else ()
-        return _merge_firings(
-            firing
-            for replica in replicas
-            for firing in self._to_firings(replica.evaluate_substitutes(substitutes), positions, {})
-        )
+        evaluations = (replica.evaluate_substitutes(substitutes) for replica in replicas)
+        return _merge_firings([*self._to_firings(evaluated, positions, {}) for evaluated in evaluations])
 
     def replicas_evaluating(self, rule: PrometheusRule) -> list[PrometheusReplica]:
         """Return the replicas that evaluate *rule*."""

@@ -241,12 +241,9 @@ class AlertBaseline:
             else:
                 reasons = (explain_not_firing(replica, rule, *span_s) for replica in replicas)
                 closest = min(reasons, key=lambda silence: silence.rank)
-                is_corrected = closest.cause == VALUE and rule_index in outcome.corrected_s
-                silences[rule_index] = (
-                    closest._replace(why=self.corrections[rule_index].problem, distance=0.0)
-                    if is_corrected
-                    else closest
-                )
+                if closest.cause == VALUE and rule_index in outcome.corrected_s:
+                    closest = closest._replace(why=self.corrections[rule_index].problem, distance=0.0)
+                silences[rule_index] = closest
             # Only a miss matters if the guessed cause is wrong.
             if rule_index in guessed and silences[rule_index].cause not in MISSES:
                 del silences[rule_index]

@@ -118,9 +118,7 @@ def _likely_workloads(run: MonitoredRun, endpoint: ScrapeEndpoint, database: Dat
         for dependency in graph.direct_dependencies(local_health.pod_workloads[endpoint.pod])
         if dependency.origin == FROM_MODEL
     )
-    required = {
-        workload for target in dependencies if target.kind == SERVICE for workload in graph.backends.get(target, ())
-    }
+    required = {*graph.backends.get(target, ()) for target in dependencies if target.kind == SERVICE}
     servers = [server for server in servers if server in required] or servers
     return [server for server in servers if server.name == endpoint.container] or servers
 

@@ -51,11 +51,9 @@ def _mean(values: Floats, present: Bools) -> Floats:
     count = present.sum(axis=0)
     mean = _sum(values, present) / count
     overflows = ~np.isfinite(mean) & (count > 0)
-    return (
-        np.where(overflows, _sum(values * OVERFLOW_SCALE, present) / count / OVERFLOW_SCALE, mean)
-        if overflows.any()
-        else mean
-    )
+    if overflows.any():
+        return np.where(overflows, _sum(values * OVERFLOW_SCALE, present) / count / OVERFLOW_SCALE, mean)
+    return mean
 
 
 def _variance(values: Floats, present: Bools) -> Floats:

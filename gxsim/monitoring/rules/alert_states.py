@@ -95,9 +95,8 @@ class AlertStates:
         first = np.searchsorted(self._times_ms, results.runs.start_ms)
         spans = sorted(zip(results.runs.row.tolist(), first.tolist(), results.runs.count.tolist(), strict=True))
         self.episodes = [
-            episode
+            *self._find_episodes(row, [(first, first + count) for _, first, count in row_spans])
             for row, row_spans in groupby(spans, key=lambda span: span[0])
-            for episode in self._find_episodes(row, [(first, first + count) for _, first, count in row_spans])
         ]
 
     def _find_episodes(self, row: int, spans: Sequence[tuple[int, int]]) -> Iterator[AlertEpisode]:

@@ -499,11 +499,9 @@ class InitialStateBuilder:
         That says nothing if the manifests given with the snapshot affect scheduling.
         """
         snapshot_pod = self.state.cluster.pods[pod] if pod < len(self.state.cluster.pods) else None
-        since_s = (
-            to_simulation_time_s(self.state, snapshot_pod.unschedulable_since_unix_s)
-            if snapshot_pod and snapshot_pod.unschedulable
-            else 0.0
-        )
+        since_s = 0.0
+        if snapshot_pod and snapshot_pod.unschedulable:
+            since_s = to_simulation_time_s(self.state, snapshot_pod.unschedulable_since_unix_s)
         return since_s < -STUCK_AFTER_S and not self.state.cluster.applied_kinds & PLACING_KINDS
 
     def _keep_unschedulable(self, pod: int) -> None:

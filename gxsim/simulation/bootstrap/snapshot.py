@@ -154,11 +154,10 @@ class VolumeRestorer:
                 provision(state, pvc, node)
                 storage_class = classes[pvc.storage_class]
                 likely = f"provisioned by {storage_class.provisioner}"
-                assumption = (
-                    likely
-                    if storage_class.missing or storage_class.assumed
-                    else "reachable according to its StorageClass"
-                )
+                if storage_class.missing or storage_class.assumed:
+                    assumption = likely
+                else:
+                    assumption = "reachable according to its StorageClass"
                 if is_exclusive(pvc):
                     assumption = {UNKNOWN_DISKS: ATTACHED, STATIC_PROVISIONER: LOCAL}.get(
                         storage_class.provisioner, assumption

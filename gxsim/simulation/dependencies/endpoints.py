@@ -159,9 +159,7 @@ def count_services(timeline: Timeline, counted: Sequence[Service]) -> list[Servi
         if periods_by_service:
             series += _build_series(timeline, periods_by_service, (endpoints.times_s, endpoints.rows, listed))
     if selectorless:
-        pods = np.isin(
-            np.arange(len(state.pod_names)), [pod for members_ever in selectorless.values() for pod in members_ever]
-        )
+        pods = np.isin(np.arange(len(state.pod_names)), [*members_ever for members_ever in selectorless.values()])
         manual, started_up = timeline.selectorless_endpoints(pods), _started_up_points(timeline, pods)
         ready = manual.times_s, manual.rows, manual.values == ENDPOINT_READY
         for service in _build_series(timeline, {name: members[name] for name in selectorless}, ready, started_up):

@@ -82,9 +82,7 @@ def _predates_outage(start_s: float, failure_s: float) -> bool:
 
 def _last_stop_s(intrinsic: IntrinsicHealth, step: str, failure_s: float) -> float:
     """Return when the last pod of *step* that predates the DNS outage stops, and at least *failure_s*."""
-    lives = (
-        life for pod in intrinsic.pods(service_vertex(step)) for life in container_lifetimes(intrinsic.timeline, pod)
-    )
+    lives = (*container_lifetimes(intrinsic.timeline, pod) for pod in intrinsic.pods(service_vertex(step)))
     return max([failure_s, *(stop_s for start_s, stop_s in lives if _predates_outage(start_s, failure_s))])
 
 

@@ -94,11 +94,9 @@ class _SampledPeriod:
         intrinsic = self.own
         if group.kind != GROUP or not (group in intrinsic.groups or group in intrinsic.stores):
             return None
-        nodes, pods, needed = (
-            intrinsic.nodes(group),
-            np.array(intrinsic.pods(group), np.intp),
-            intrinsic.votes(group).quorum,
-        )
+        nodes = intrinsic.nodes(group)
+        pods = np.array(intrinsic.pods(group), np.intp)
+        needed = intrinsic.votes(group).quorum
         needed -= intrinsic.groups[group].outside if group in intrinsic.groups else 0
         if not nodes:
             return Voters(self.moments.locations(pods), self.moments.serving[pods], needed)

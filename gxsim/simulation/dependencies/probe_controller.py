@@ -84,11 +84,9 @@ class ProbeController:
     def __init__(self, state: ClusterState, model: Model):
         self.model, self.pending_exits = model, state.records.get_or_create(PendingExits).pods
         self.disconnected = state.records.get_or_create(DisconnectedPods).pods
-        self.lags, self._synced_s, self._idle_projections = (
-            state.records.get_or_create(Lags),
-            -math.inf,
-            idle_projections(model),
-        )
+        self.lags = state.records.get_or_create(Lags)
+        self._synced_s = -math.inf
+        self._idle_projections = idle_projections(model)
         self._ages_s = {projection_vertex(ledger): ledger.projection_age_s for ledger in model.ledgers}
         self._watch(state, get_graph(state, model))
 

@@ -170,10 +170,8 @@ class ReferenceFinder:
         waits = list(self._scan_waits(settings, template, container))
         yield from waits
         awaited = {(wait.namespace, wait.name) for wait in waits}
-        writes_files, may_continue = (
-            _WRITES.search(settings.script),
-            waits or _TOLERATES_FAILURE.search(settings.script),
-        )
+        writes_files = _WRITES.search(settings.script)
+        may_continue = waits or _TOLERATES_FAILURE.search(settings.script)
         for reference in self._scan_container(settings, template):
             key = reference.namespace, reference.name
             if reference.kind != ANSWER or key in called or writes_files or (may_continue and key not in awaited):
@@ -202,11 +200,7 @@ class ReferenceFinder:
                 hosts = self._hosts_in(expand_shell_variables(value, variables), name, template.namespace)
                 verb = "is" if len(hosts) == 1 else "includes"
                 yield from _group_numbered_hosts(
-                    [
-                        reference
-                        for h in hosts
-                        for reference in self._to_reference(h, template, name, f"{name} {verb} {h.name}")
-                    ]
+                    [*self._to_reference(host, template, name, f"{name} {verb} {host.name}") for host in hosts]
                 )
         for host in self._hosts_in(settings.command, "", template.namespace) if settings.command else ():
             why = f"{host.setting} is {host.name}" if host.setting[:2] == "--" else f"command references {host.name}"
@@ -423,11 +417,9 @@ def _load_saved(template: PodTemplate) -> SavedReferences:
         saved = msgspec.json.decode(text, type=SavedReferences) if text else SavedReferences()
     except msgspec.DecodeError:
         return SavedReferences()  # not written by gxsim, so fall back to the settings
-    return (
-        saved
-        if all(reference.kind in (ANSWER, START, DEGRADES, TELEMETRY, WRONG) for reference in saved.references)
-        else SavedReferences()
-    )
+    if all(reference.kind in (ANSWER, START, DEGRADES, TELEMETRY, WRONG) for reference in saved.references):
+        return saved
+    return SavedReferences()
 
 
 def _merge_with_saved(scanned: Sequence[Reference], saved: Sequence[Reference]) -> list[Reference]:

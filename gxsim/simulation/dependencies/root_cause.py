@@ -410,9 +410,7 @@ class RootCauseFinder:
         """
         state, node = self.state, self.state.node_index.get(vertex.name) if vertex.kind == DISK else None
         fillings = state.records.get_or_create(ReplicationSlotStates).fillings(since_s)
-        standby_pvcs = {
-            c for f in fillings if f.primary.node == node or f.primary.claim == vertex.key for c in f.standbys
-        }
+        standby_pvcs = {*f.standbys for f in fillings if f.primary.node == node or f.primary.claim == vertex.key}
         times_s, pods, steps = self.intrinsic.serving_changes
         stops = (steps < 0) & (times_s <= since_s) & bool(standby_pvcs)
         for stopped_s, pod in sorted(zip(times_s[stops].tolist(), pods[stops].tolist(), strict=True), reverse=True):

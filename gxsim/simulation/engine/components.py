@@ -168,10 +168,8 @@ class Components:
         timings = PodLifecycles(
             kubelet, setup.pod_timings, setup.recoveries_s, draw=streams.draw_one, start_spread_s=setup.start_spread_s
         )
-        self.applications, self.probes = (
-            ApplicationStartups(timings, take(StartingPods)),
-            ProbeController(state, setup.model),
-        )
+        self.applications = ApplicationStartups(timings, take(StartingPods))
+        self.probes = ProbeController(state, setup.model)
         self.peer_waits = PeerWaits(state)
         self.kubelets = Kubelet(
             kubelet,

@@ -84,10 +84,8 @@ class Rollout:
 
 def restart_rollout(context: FaultContext, owner: int) -> None:
     """Roll out the same template with a new ``restartedAt`` annotation, like kubectl rollout restart."""
-    template, releases = (
-        context.state.owners[owner].template,
-        context.state.records.get_or_create(BadRevisions).releases,
-    )
+    template = context.state.owners[owner].template
+    releases = context.state.records.get_or_create(BadRevisions).releases
     new_pods = context.parameters.new_pods or releases.get(current_revision(context.state, owner))
     stamp = {RESTARTED_AT: f"{context.now:g}"}
     _roll_out(context.state, owner, replace(template, annotations={**template.annotations, **stamp}))
@@ -325,10 +323,8 @@ def _apply_workloads(context: FaultContext, objects: Cluster) -> None:
             )
         workload = replace(workload, replicas=replicas, live=None)
         if row is None:
-            row, before = (
-                state.add_owner(Owner.from_workload(replace(workload, added=False), created_s=context.now)),
-                None,
-            )
+            row = state.add_owner(Owner.from_workload(replace(workload, added=False), created_s=context.now))
+            before = None
         else:
             before, replicas_before = state.owners[row].template, state.owners[row].replicas
             update_workload(state, row, workload, context.components.admission.context)

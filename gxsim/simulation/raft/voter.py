@@ -216,11 +216,9 @@ def _on_vote_response(voter: Voter, message: PreVoteResponse | VoteResponse, tim
         else:
             voter = voter._replace(rejected=voter.rejected | {message.sender})
     if len(voter.granted) >= voter.rules.quorum:
-        return (
-            _become_candidate(voter, timeout)
-            if expected_role is VoterRole.PRE_CANDIDATE
-            else _become_leader(voter, timeout)
-        )
+        if expected_role is VoterRole.PRE_CANDIDATE:
+            return _become_candidate(voter, timeout)
+        return _become_leader(voter, timeout)
     if len(voter.rejected) > voter.rules.voters - voter.rules.quorum:
         return become_follower(voter, voter.term, NO_MEMBER, timeout), ()
     return voter, ()

@@ -159,11 +159,9 @@ def _election_caveats(timeline: Timeline, model: Model) -> Iterator[str]:
             f"A consensus group counts as down in write gaps of at least {MIN_STALL_TIMEOUTS} election timeouts. "
             "Probes and the control plane react to slow disks and lost quorum, but not to slow or lossy links."
         )
-    unsimulated = (
-        unconfigured_store_names(timeline.state, model)
-        if any(d.action in RAFT_FAULT_ACTIONS for d in timeline.degradations)
-        else []
-    )
+    unsimulated = []
+    if any(d.action in RAFT_FAULT_ACTIONS for d in timeline.degradations):
+        unsimulated = unconfigured_store_names(timeline.state, model)
     if unsimulated:
         yield (
             f"Leader elections of {listed(unsimulated)} are not simulated. Add the group to consensusGroups to see "

@@ -79,9 +79,7 @@ class NamespaceScope:
     def check_has_any(self, kind: str, names: Collection[str]) -> None:
         """Raise ScenarioError if *names* (of groups, paths or channels) is not empty but none is in scope."""
         if names and not any(self.has(name, kind) for name in names):
-            others = sorted(
-                {namespace for name in names for namespace in self.parts.get((kind, name), _namespaces([name]))}
-            )
+            others = sorted({*self.parts.get((kind, name), _namespaces([name])) for name in names})
             problem = f"no {NOUNS[kind]} in namespace {self.namespace!r}, only in {listed(others, MAX_LISTED_NAMES)}"
             raise ScenarioError(Argument("namespace"), problem)
 

@@ -104,10 +104,8 @@ class ReplicaDisks:
         """Schedule the replicas of the new volumes, if the disks are known. Those of the PVCs *earlier* go first."""
         disks, volumes = list(self._storage.disks), []
         for claim in sorted(self.list_new_claims(), key=lambda claim: claim not in earlier) if disks else ():
-            size_bytes, attributes = (
-                self._volumes[claim].size_bytes,
-                volume_attributes(self._state, self._volumes[claim]),
-            )
+            size_bytes = self._volumes[claim].size_bytes
+            attributes = volume_attributes(self._state, self._volumes[claim])
             replicas, before = self.count_replicas(attributes), tuple(disks)
             placed = self._place_replicas(disks, size_bytes, attributes)
             can_attach = placed == replicas or (placed > 0 and self._storage.creates_degraded)

@@ -68,9 +68,7 @@ def kubelet_rejection_reason(state: ClusterState, template: PodTemplate, node: i
     if not template.host_ports:
         return ""
     on_node = state.pod_exists & (state.pod_node == node) & (state.pod_phase <= PHASE_RUNNING)
-    used_ports = [
-        port for index in np.unique(state.pod_template[on_node]) for port in state.templates[index].host_ports
-    ]
+    used_ports = [*state.templates[index].host_ports for index in np.unique(state.pod_template[on_node])]
     return (
         "NodePorts" if any(ports_conflict(port, other) for port in template.host_ports for other in used_ports) else ""
     )

@@ -130,11 +130,9 @@ def _overhead(template: PodTemplate, pod: AdmittedPod) -> dict[str, Any]:
     """Return the sample pod's ``overhead`` if *template* uses the same RuntimeClass and the input lacks that class."""
     current, submitted, stored = (t.manifest.get("spec") or {} for t in (template, pod.submitted, pod.stored))
     same_class = current.get("runtimeClassName") == submitted.get("runtimeClassName") and not current.get("overhead")
-    return (
-        {"overhead": stored["overhead"]}
-        if same_class and stored.get("overhead") and not submitted.get("overhead")
-        else {}
-    )
+    if same_class and stored.get("overhead") and not submitted.get("overhead"):
+        return {"overhead": stored["overhead"]}
+    return {}
 
 
 def _resources(container: Container) -> tuple[Mapping[str, int], Mapping[str, int]]:

@@ -125,9 +125,7 @@ def pdbs_with_current_status(state: ClusterState) -> list[PodDisruptionBudget]:
         pods_by_template[template].append(pod)
     pdbs = []
     for pdb in state.cluster.disruption_budgets:
-        rows = np.array(
-            [pod for template in covered_templates(state, pdb) for pod in pods_by_template[template]], np.intp
-        )
+        rows = np.array([*pods_by_template[template] for template in covered_templates(state, pdb)], np.intp)
         pdbs.append(replace(pdb, disruptions_allowed=_status(state, pdb, rows).disruptions_allowed))
     return pdbs
 

@@ -216,9 +216,7 @@ def _latest_time(pod: PodHistory, first_s: float, later_s: Floats) -> Signal:
 
 def _family(metric: PodMetric) -> MetricFamily:
     """Apply the per-pod *metric* to every pod in focus."""
-    return lambda run: (
-        series for pod in run.cached(pod_histories) if run.is_pod_in_focus(pod.row) for series in metric(pod)
-    )
+    return lambda run: (*metric(pod) for pod in run.cached(pod_histories) if run.is_pod_in_focus(pod.row))
 
 
 def _time_metric(get_time: Callable[[PodHistory], Signal]) -> PodMetric:

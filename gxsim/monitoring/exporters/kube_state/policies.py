@@ -63,9 +63,7 @@ def _hpas(run: MonitoredRun) -> list[tuple[KubeObject, Versions[HorizontalPodAut
 
 def _hpa_family(samples: Callable[[HorizontalPodAutoscaler], Iterable[Sample]]) -> MetricFamily:
     """Build a metric from the *samples* of each version of each HPA."""
-    return lambda run: (
-        series for hpa, versions in run.cached(_hpas) for series in hpa.versioned_series(versions, samples)
-    )
+    return lambda run: (*hpa.versioned_series(versions, samples) for hpa, versions in run.cached(_hpas))
 
 
 def _scale_target(autoscaler: HorizontalPodAutoscaler) -> Iterator[Sample]:

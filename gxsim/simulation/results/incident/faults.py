@@ -89,11 +89,9 @@ def _format_amount(degradation: Degradation) -> str:
 def _describe_targets(context: IncidentContext, targets: list[str]) -> str:
     """List *targets* by name, or summarise many pods by their count and workloads."""
     rows = [row for target in targets for row in context.pod_rows.get(("Pod", target), ())]
-    return (
-        context.describe_pods(np.array(rows, np.int64))
-        if len(targets) > 2 and len(rows) == len(targets)
-        else listed(targets)
-    )
+    if len(targets) > 2 and len(rows) == len(targets):
+        return context.describe_pods(np.array(rows, np.int64))
+    return listed(targets)
 
 
 def _events_at(events: PodEvents, time_s: float) -> PodEvents:
