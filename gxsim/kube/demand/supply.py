@@ -51,11 +51,6 @@ class CpuSupply:
     is_below_limit: NDArray[np.bool_]
     idle_milli: NDArray[np.float64]
 
-    @property
-    def saturation(self) -> NDArray[np.float64]:
-        """Demand divided by supply. Above 1 is an overload. It is 0 without serving pods, which is an outage."""
-        return np.divide(self.demand_milli, self.available_milli, out=np.zeros(len(self.pods)), where=self.pods > 0)
-
 
 @dataclass(frozen=True, slots=True, eq=False)
 class InitialCpuColumns:

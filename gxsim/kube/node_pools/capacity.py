@@ -47,10 +47,6 @@ class PoolUsage:
         self.total.update(node_capacity(node))
         self.by_zone[zone_of(node)] += 1
 
-    def remove(self, node: Node) -> None:
-        self.total.subtract(node_capacity(node))
-        self.by_zone[zone_of(node)] -= 1
-
     @property
     def is_full(self) -> bool:
         """True if every node that the pool offers would exceed a limit."""

@@ -1,6 +1,6 @@
 """Results of a scheduling attempt: the chosen node, the rejection of each node, scores and preemption."""
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 
@@ -182,14 +182,15 @@ class Decision:
         return self.diagnosis.plugins if self.diagnosis is not None else frozenset()
 
     @property
-    def rejections(self) -> Mapping[str, Rejection]:
-        """The first rejection of each node by node name, empty if the pod was scheduled."""
-        return dict(self._by_node_name(self.diagnosis)) if self.diagnosis else {}
-
-    @property
     def blockers(self) -> Mapping[str, Rejection]:
         """The rejection that really blocks the pod on each node, by node name. See ``Diagnosis.blocking``."""
-        return dict(self._by_node_name(self.diagnosis.blocking)) if self.diagnosis else {}
+        if self.diagnosis is None:
+            return {}
+        blocking = self.diagnosis.blocking
+        codes = zip(self.node_names, blocking.codes.tolist(), strict=False)
+        if blocking.pod is not None:
+            return {name: blocking.pod for name, code in codes if code >= 0}
+        return {name: blocking.rejections[code - 1] for name, code in codes if code > 0}
 
     @property
     def fit_error(self) -> FitError | None:
@@ -201,13 +202,6 @@ class Decision:
     def message(self) -> str:
         """Return kube-scheduler's message, which is empty when the pod was scheduled."""
         return error.message if (error := self.fit_error) else ""
-
-    def _by_node_name(self, diagnosis: Diagnosis) -> Iterator[tuple[str, Rejection]]:
-        for name, code in zip(self.node_names, diagnosis.codes.tolist(), strict=False):
-            if code >= 0 and diagnosis.pod is not None:
-                yield name, diagnosis.pod
-            elif code > 0:
-                yield name, diagnosis.rejections[code - 1]
 
 
 class SchedulingExplanation(Struct, frozen=True):

@@ -59,9 +59,9 @@ class PodUsage:
             return configured
         return measured.pods.get(state.pod_key(pod)) or measured.workloads.get(pod_workload_key(state, pod))
 
-    def for_pods(self, state: ClusterState, pods: Sequence[int] | None = None) -> NDArray[np.int64]:
-        """Return the mean CPU and memory of *pods* (by default all) with shape (pods, 2); 0 where it is unknown."""
-        pods = range(len(state.pod_names)) if pods is None else pods
+    def for_pods(self, state: ClusterState) -> NDArray[np.int64]:
+        """Return the mean CPU and memory of all pods with shape (pods, 2); 0 where it is unknown."""
+        pods = range(len(state.pod_names))
         if not (self._entries or state.cluster.measured.pods or state.cluster.measured.workloads):
             return np.zeros((len(pods), 2), np.int64)
         return _to_array([self.for_pod(state, pod) for pod in pods])

@@ -72,14 +72,14 @@ class Signal(NamedTuple):
         last_seen = np.maximum.accumulate(np.where(is_current.at(times_s) > 0, np.arange(len(times_s)), 0))
         return _merge_equal_pieces(Signal(times_s, self.at(times_s)[last_seen], np.zeros(len(times_s))))
 
-    def intervals(self, until_s: float = np.inf) -> list[tuple[float, float]]:
+    def intervals(self) -> list[tuple[float, float]]:
         """Return the start and end in seconds of each interval in which the signal is above 0.
 
-        If the signal stays above 0 to its end, the last interval ends at *until_s*.
+        If the signal stays above 0 to its end, the last interval ends at infinity.
         """
         if len(self.values) == 1:
-            return [(-HISTORY_S, until_s)] if self.values[0] > 0 else []
-        bounds_s, (starts, ends) = np.append(self.times_s, until_s), runs(self.values > 0)
+            return [(-HISTORY_S, np.inf)] if self.values[0] > 0 else []
+        bounds_s, (starts, ends) = np.append(self.times_s, np.inf), runs(self.values > 0)
         return list(zip(bounds_s[starts].tolist(), bounds_s[ends].tolist(), strict=True))
 
 

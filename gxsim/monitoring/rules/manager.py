@@ -90,7 +90,6 @@ def evaluate_groups(
     lives_ms: Lifetimes,
     phase_ms: Callable[[RuleGroup], int] = lambda group: 0,
     external_labels: Mapping[str, str] = frozendict(),
-    external_url: str = "",
     restore: ForRestoreSettings | None = None,
     is_steady_before: bool = False,
     every_rule: bool = True,
@@ -105,7 +104,7 @@ def evaluate_groups(
     rules read. Without *every_rule*, a recording rule that no alert reads is evaluated only on demand. With
     *step_by_step*, every evaluation is computed and none is interpolated.
     """
-    expand = partial(render, external_labels=external_labels, external_url=external_url, version=version)
+    expand = partial(render, external_labels=external_labels, version=version)
     engine = partial(PromQLEngine, version=version, lookback_ms=lookback_ms, subquery_step_ms=interval_ms)
     settings = _EvaluationSettings(
         engine=engine,

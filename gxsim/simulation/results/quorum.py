@@ -46,10 +46,6 @@ class QuorumSeries:
     up_by_node: NDArray
 
     @property
-    def quorum(self) -> NDArray[np.bool_]:
-        return self.up >= majority(self.voters)
-
-    @property
     def tolerates_members(self) -> NDArray:
         """The number of further member failures tolerated at each change; -1 without quorum."""
         voters = np.arange(self.voters) < self.up[:, None]

@@ -42,14 +42,12 @@ BAD_RELEASE_MESSAGES = {CRASH: "its new pods crash", NEVER_READY: STUCK_MESSAGES
 class StalledRollout(NamedTuple):
     """A stalled rollout of *workload*. *why* is empty if only the exceeded progress deadline shows the stall.
 
-    *span_s* is the start and end of a stall that is over. *deadline_s* is when it exceeded its progress deadline, if it
-    did.
+    *span_s* is the start and end of a stall that is over.
     """
 
     workload: Owner
     why: str
     span_s: tuple[float, float] | None = None
-    deadline_s: float | None = None
 
 
 class RolloutSpan(NamedTuple):
@@ -64,13 +62,10 @@ def last_rollouts(timeline: Timeline) -> list[RolloutSpan]:
     """Return the last rollout of each workload that has pods of more than one revision during the run."""
     state, rollouts = timeline.state, []
     for row, pods in pods_by_top_owner(state).items():
-        if (
-            row == NO_OWNER
-            or state.owners[row].deleted
-            or state.owners[row].kind not in ("Deployment", *REVISION_LABEL_KINDS)
-        ):
+        owner = None if row == NO_OWNER else state.owners[row]
+        if owner is None or owner.deleted or owner.kind not in ("Deployment", *REVISION_LABEL_KINDS):
             continue
-        owner, present = state.owners[row], current_revision(state, row)
+        present = current_revision(state, row)
         if not _has_new_template(owner) and len({pod_revision(state, pod) for pod in pods}) < 2:
             continue
         new = [pod for pod in pods if pod_revision(state, pod) == present]
@@ -116,30 +111,18 @@ def stuck_rollouts(timeline: Timeline) -> dict[int, str]:
 def stalled_rollouts(timeline: Timeline) -> list[StalledRollout]:
     """Return the rollouts that are stuck at the end, then the reverted bad releases, then other late ones."""
     state, stuck = timeline.state, stuck_rollouts(timeline)
-    late = defaultdict[str, list[float]](list)
+    late = defaultdict[tuple[str, str], list[float]](list)
     for event in timeline.events:
         if event.reason == "ProgressDeadlineExceeded":
-            late[event.name] += sorted({event.time_s, event.last_s or event.time_s})
-
-    def deadlines_s(row: int) -> list[float]:
-        owner = state.owners[row]
-        return late[owner.key] if owner.kind == "Deployment" else []
-
-    ended = []
+            late["Deployment", event.name] += event.time_s, event.last_s or event.time_s
+    stalls = [StalledRollout(state.owners[row], why) for row, why in stuck.items()]
     for row, why, (from_s, to_s) in _ended_releases(state):
-        deadline_s = next((time_s for time_s in deadlines_s(row) if from_s <= time_s <= to_s), None)
-        deadlines_s(row)[:] = [time_s for time_s in deadlines_s(row) if not from_s <= time_s <= to_s]
-        ended.append(StalledRollout(state.owners[row], why, (from_s, to_s), deadline_s))
+        owner = state.owners[row]
+        stalls.append(StalledRollout(owner, why, (from_s, to_s)))
+        late[owner.kind, owner.key] = [time_s for time_s in late[owner.kind, owner.key] if not from_s <= time_s <= to_s]
     # A Deployment whose first pods never become Ready also exceeds its deadline, but has no rollout to report.
-    others = [row for row, owner in enumerate(state.owners) if _has_new_template(owner) and row not in stuck]
-    return [
-        *(
-            StalledRollout(state.owners[row], why, deadline_s=max(deadlines_s(row), default=None))
-            for row, why in stuck.items()
-        ),
-        *ended,
-        *(StalledRollout(state.owners[row], "", deadline_s=deadlines_s(row)[0]) for row in others if deadlines_s(row)),
-    ]
+    others = (owner for row, owner in enumerate(state.owners) if _has_new_template(owner) and row not in stuck)
+    return stalls + [StalledRollout(owner, "") for owner in others if late[owner.kind, owner.key]]
 
 
 def _has_new_template(owner: Owner) -> bool:

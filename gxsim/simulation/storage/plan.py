@@ -48,13 +48,8 @@ RANKING_PATHS = 16  # enough to tell which driver grows most
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class UnusedImages:
-    """The unused images on a disk: *bytes* at the start, which is a *share* of all its images.
+    """The unused images on a disk. The kubelet removes them while disk usage exceeds the fraction *limit*."""
 
-    The same share of later images is unused. The kubelet removes them while disk usage exceeds the fraction *limit*.
-    """
-
-    bytes: float
-    share: float
     limit: float
 
     def usage_after_gc(self, levels_bytes: NDArray, needed_bytes: NDArray, size_bytes: float) -> NDArray:
@@ -66,23 +61,21 @@ class UnusedImages:
 
 
 class ImageBytes(NamedTuple):
-    """For each node, the *unused* image bytes at the start, their growth *per_day*, and their *share* of all images."""
+    """For each node, the *unused* image bytes at the start, and their growth *per_day*."""
 
     unused: NDArray[np.float64]
     per_day: NDArray[np.float64]
-    share: NDArray[np.float64]
 
 
 def unused_image_bytes(state: ClusterState, entries: Sequence[HostGrowth]) -> ImageBytes:
-    """Compute each node's unused images from the middle of the ranges in *entries*. The share is for the first day."""
-    unused, per_day, held = np.zeros((3, len(state.nodes)))
+    """Compute each node's unused images from the middle of the ranges in *entries*."""
+    unused, per_day = np.zeros((2, len(state.nodes)))
     for entry in (entry for entry in entries if entry.unused_share[1]):
         selected = np.array([entry.node_selector.items() <= node.labels.items() for node in state.nodes], float)
         level, growth = selected * sum(entry.level_bytes) / 2, selected * sum(entry.per_day_bytes) / 2
         unused += level * sum(entry.unused_share) / 2
         per_day += growth * sum(entry.unused_share) / 2
-        held += level + growth
-    return ImageBytes(unused, per_day, (unused + per_day) / np.maximum(held, 1.0))
+    return ImageBytes(unused, per_day)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -228,13 +221,13 @@ def build_storage_plan(
 
 def _with_unused_images(planned: StoragePlan, state: ClusterState, model: Model) -> StoragePlan:
     """Attach image garbage collection to each node row of *planned* that has unused images."""
-    (unused, _, share), limit = unused_image_bytes(state, model.host_growth), model.kubelet.image_gc_high
+    images, limit = unused_image_bytes(state, model.host_growth), model.kubelet.image_gc_high
+    has_images = (images.unused + images.per_day > 0) & (limit < 1)
 
     def with_images(row: StorageRow) -> StorageRow:
-        if row.kind != "node" or limit >= 1 or np.isnan(row.size_bytes) or not share[at := state.node_index[row.name]]:
+        if row.kind != "node" or np.isnan(row.size_bytes) or not has_images[state.node_index[row.name]]:
             return row
-        images = UnusedImages(bytes=float(unused[at]), share=float(share[at]), limit=limit)
-        return dataclasses.replace(row, unused_images=images)
+        return dataclasses.replace(row, unused_images=UnusedImages(limit=limit))
 
     return dataclasses.replace(planned, rows=tuple(map(with_images, planned.rows)))
 
@@ -381,11 +374,9 @@ class _PlanBuilder:
         zeros = np.zeros(self.draws.paths)
         per_day = samples * self.draws.between("sample size", store.sample_size_bytes)
         source = DataSource(name="samples", per_day=per_day, trend=zeros, level=zeros)
-        for number, location in enumerate(self.locations):
-            if (location.namespace, location.workload) == (
-                store.namespace,
-                store.workload,
-            ) and not location.is_wal_volume:
+        for number in self._in_namespace[store.namespace]:
+            location = self.locations[number]
+            if location.workload == store.workload and not location.is_wal_volume:
                 self.fill(("place", number), self._source(with_retention(source, location.limits.retention_s)))
 
     def add_backup(self, number: int, backup: Backup) -> None:
@@ -442,15 +433,12 @@ class _PlanBuilder:
         """Build the plan, adding rows for each node, the cluster total, off-node backups and etcd."""
         for backup, data in self._off_node.values():
             self.fill(OFF_NODE, self._copies(backup, data))
-        rows = [
-            self._row(location, "volume", location.claim, location.size_bytes) for location in self.locations
-        ] + self._reserved
+        rows = [self._row(location, "volume", location.claim, location.size_bytes) for location in self.locations]
+        rows += self._reserved
         for number, max_bytes in self._max_bytes.items():
             rows[number] = dataclasses.replace(rows[number], max_bytes=max_bytes)
-        filled = [("place", i) for i in range(len(self.locations))] + [
-            ("copies", i) for i in range(len(self._reserved))
-        ]
-        weights = [self._weights(target) for target in filled]
+        weights = [self._weights(("place", i)) for i in range(len(self.locations))]
+        weights += [self._weights(("copies", i)) for i in range(len(self._reserved))]
         positions = {self.state.nodes[node].name: position for position, node in enumerate(self.disks.nodes)}
         on_nodes, promised = np.zeros((len(positions), len(self._drivers))), np.zeros(len(positions))
         for i, node in enumerate(self.disks.nodes):

@@ -24,15 +24,13 @@ SEARCH_PATHS = 500  # Monte Carlo draws for the search; the reported dates use a
 class ShorterRetention:
     """The proposal to keep ``keep`` copies of ``backup``, after which ``row`` is full in ``full_days``.
 
-    ``full_days`` holds the P10, P50 and P90, with inf beyond the horizon. ``full_probability`` is the share of the
-    samples in which it is full within the horizon.
+    ``full_days`` holds the P10, P50 and P90, with inf beyond the horizon.
     """
 
     row: StorageRow
     backup: BackupCopies
     keep: int
     full_days: NDArray
-    full_probability: float
 
 
 def find_shorter_retentions(
@@ -56,18 +54,11 @@ def find_shorter_retentions(
         if backup is None:
             continue
         keep = _find_keep(planned, backup, horizon_days, search_paths)
-        shorter = _forecast_with(exact.select_rows([index]), backup, keep, horizon_days, baseline.paths)
-        full_days, probability = shorter.dates[FULL, 0], float(shorter.reached[FULL, 0])
+        full_days = _forecast_with(exact.select_rows([index]), backup, keep, horizon_days, baseline.paths).dates[
+            FULL, 0
+        ]
         if full_days[P50] > MIN_DELAY_FACTOR * old_days:
-            proposals.append(
-                ShorterRetention(
-                    row=baseline.rows[index],
-                    backup=backup,
-                    keep=keep,
-                    full_days=full_days,
-                    full_probability=probability,
-                )
-            )
+            proposals.append(ShorterRetention(row=baseline.rows[index], backup=backup, keep=keep, full_days=full_days))
     return proposals
 
 

@@ -98,7 +98,8 @@ def test_survivors_share_the_demand_within_their_limits(tmp_path: Path) -> None:
     "objects", [web(900, kind="StatefulSet"), web(900, kind="DaemonSet"), web([10, 10, 900, 10, 10, 10])]
 )
 def test_shards_daemons_and_standbys_keep_their_own_usage(tmp_path: Path, objects: list[Object]) -> None:
-    assert supply_of(load_cluster(tmp_path, *objects), "a1", "a2").saturation.tolist() == [0.9]
+    supply = supply_of(load_cluster(tmp_path, *objects), "a1", "a2")
+    assert (supply.demand_milli / supply.available_milli).tolist() == [0.9]
 
 
 def test_a_pod_without_a_limit_gets_what_others_leave_idle(tmp_path: Path) -> None:
@@ -119,7 +120,8 @@ def test_a_full_node_is_shared_by_requests(tmp_path: Path) -> None:
 def test_an_idle_sidecar_does_not_lend_its_limit(tmp_path: Path) -> None:
     objects = web(None, on=["a1"], containers=[limited("1", "1"), limited("100m", "2", "proxy")])
     case = load_cluster(tmp_path, *objects, pod_metrics("shop/web-5d9c-0", main=900, proxy=100))
-    assert supply_of(case).saturation[0] == pytest.approx(0.9)
+    supply = supply_of(case)
+    assert supply.demand_milli[0] / supply.available_milli[0] == pytest.approx(0.9)
 
 
 @pytest.mark.parametrize(

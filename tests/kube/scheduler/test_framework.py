@@ -59,7 +59,7 @@ def test_the_sentence_counts_reasons_and_sorts_them_as_text() -> None:
         "2 Insufficient cpu. preemption: 0/4 nodes are available: 4 Preemption is not helpful for scheduling."
     )
     assert decision.plugins == {"NodeResourcesFit", "NodeUnschedulable", "TaintToleration"}
-    assert decision.rejections["a"].reasons == ("Insufficient cpu",)
+    assert decision.blockers["a"].reasons == ("Insufficient cpu",)
 
 
 def test_full_nodes_without_victims_say_so() -> None:

@@ -32,7 +32,7 @@ def test_a_signal_is_absent_outside_its_condition():
 
 
 def test_intervals_that_overlap_or_touch_are_one():
-    assert interval_signal([(5, 8), (1, 6), (8, 9), (20, np.inf)]).intervals(30) == [(1, 9), (20, 30)]
+    assert interval_signal([(5, 8), (1, 6), (8, 9), (20, np.inf)]).intervals() == [(1, 9), (20, np.inf)]
 
 
 def test_a_total_leaves_out_what_is_absent():

@@ -98,14 +98,14 @@ class IncidentContext:
         pairs = zip(events.pods.tolist(), events.nodes.tolist(), strict=True)
         return tuple(("Pod", self.state.pod_key(pod), self.state.node_name(node), "") for pod, node in pairs)
 
-    def describe_pods(self, pods: NDArray, noun: str = "pod") -> str:
+    def describe_pods(self, pods: NDArray) -> str:
         """Describe *pods*, as in ``pod shop/web-1``, ``3 pods of shop/web`` or ``19 pods``."""
         distinct = np.unique(pods)
         if len(distinct) == 1:
-            return f"{noun} {self.state.pod_key(int(distinct[0]))}"
+            return f"pod {self.state.pod_key(int(distinct[0]))}"
         workloads = list(dict.fromkeys(pod_workload_key(self.state, int(pod)) for pod in distinct))
         suffix = f" of {listed(workloads)}" if len(workloads) < MAX_LISTED_NAMES else ""
-        return f"{counted(len(distinct), noun)}{suffix}"
+        return f"{counted(len(distinct), 'pod')}{suffix}"
 
     def describe_services(self, services: tuple[str, ...]) -> str:
         """Describe *services*, as in ``Service shop/web`` or ``24 Services``."""
