@@ -1,7 +1,6 @@
 """Parse and validate a CronJob's schedule and time zone, as ``robfig/cron`` does."""
 
 import math
-import re
 import zoneinfo
 from functools import lru_cache
 from itertools import pairwise, product
@@ -11,14 +10,17 @@ from gxsim.util.units import duration_s
 
 _MONTHS = ("jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec")
 _DAYS = ("sun", "mon", "tue", "wed", "thu", "fri", "sat")
-# (minimum, maximum, value names, number of the first name)
-_FIELDS: tuple[tuple[int, int, tuple[str, ...], int], ...] = (
-    (0, 59, (), 0),
-    (0, 23, (), 0),
-    (1, 31, (), 0),
-    (1, 12, _MONTHS, 1),
-    (0, 6, _DAYS, 0),
-)
+
+
+class _Bounds(NamedTuple):
+    """The range of a cron field. The first of its *names* stands for *lowest*."""
+
+    lowest: int
+    highest: int
+    names: tuple[str, ...] = ()
+
+
+_FIELDS = (_Bounds(0, 59), _Bounds(0, 23), _Bounds(1, 31), _Bounds(1, 12, _MONTHS), _Bounds(0, 6, _DAYS))
 EVERY = "@every "
 _DESCRIPTORS = {
     "@yearly": "0 0 1 1 *",
@@ -39,9 +41,16 @@ class CronField(NamedTuple):
 
 
 def parse_schedule(schedule: str) -> tuple[CronField, ...]:
-    """Parse a valid *schedule* into minute, hour, day of month, month and day of week (0 is Sunday)."""
-    line = _DESCRIPTORS.get(schedule, schedule)
-    return tuple(_parse_field(text, bounds) for text, bounds in zip(line.split(), _FIELDS, strict=True))
+    """Parse *schedule* into minute, hour, day of month, month and day of week (0 is Sunday).
+
+    Raise ValueError with the parser's error if it is invalid.
+    """
+    if schedule.startswith("@") and schedule not in _DESCRIPTORS:
+        raise ValueError(f"unrecognized descriptor: {schedule}")
+    fields = _DESCRIPTORS.get(schedule, schedule).split()
+    if len(fields) != 5:
+        raise ValueError(f"expected exactly 5 fields, found {len(fields)}: [{' '.join(fields)}]")
+    return tuple(map(_parse_field, fields, _FIELDS, strict=True))
 
 
 @lru_cache(maxsize=1024)
@@ -70,43 +79,55 @@ def min_interval_s(schedule: str) -> float:
     return min(later - earlier for earlier, later in pairwise([*starts_s, starts_s[0] + 86_400]))
 
 
-def _parse_field(text: str, bounds: tuple[int, int, tuple[str, ...], int]) -> CronField:
-    """Expand a valid cron field, such as ``1-5,*/10``, into the values that it allows."""
-    numbers: set[int] = set()
-    star = False
-    for part in text.split(","):
-        span, _, step_text = part.partition("/")
-        is_open = span in ("*", "?")
-        step = int(step_text or 1)
-        start, end = bounds[:2] if is_open else _parse_range(span, bounds)
-        if step_text and "-" not in span:
-            end = bounds[1]
-        star |= is_open and step == 1
-        numbers |= set(range(start, end + 1, step))
-    return CronField(frozenset(numbers), star)
+def _parse_field(text: str, bounds: _Bounds) -> CronField:
+    """Expand a cron field, such as ``1-5,*/10``, into the values that it allows."""
+    parts = [_parse_range(part, bounds) for part in text.split(",")]
+    return CronField(frozenset({*part.numbers for part in parts}), any(part.star for part in parts))
 
 
-def _parse_range(span: str, bounds: tuple[int, int, tuple[str, ...], int]) -> tuple[int, int]:
-    """Return the first and last value of a range such as ``5``, ``1-5`` or ``mon-fri``."""
-    _, _, names, first = bounds
-    ends = [names.index(e.lower()) + first if e.lower() in names else int(e) for e in span.split("-")]
-    return ends[0], ends[-1]
+def _parse_range(part: str, bounds: _Bounds) -> CronField:
+    """Expand one comma-separated *part* of a cron field, such as ``5``, ``mon-fri`` or ``*/10``."""
+    span, *steps = part.split("/")
+    ends, is_open = span.split("-"), span in ("*", "?")
+    if len(ends) > 2:
+        raise ValueError(f"too many hyphens: {part}")
+    if len(steps) > 1:
+        raise ValueError(f"too many slashes: {part}")
+    start, end = bounds.lowest, bounds.highest
+    if not is_open:
+        start = _parse_value(ends[0], bounds)
+        if len(ends) == 2 or not steps:  # 5/10 goes on to the maximum
+            end = _parse_value(ends[-1], bounds)
+    step = _parse_int(steps[0]) if steps else 1
+    if start < bounds.lowest:
+        raise ValueError(f"beginning of range ({start}) below minimum ({bounds.lowest}): {part}")
+    if end > bounds.highest:
+        raise ValueError(f"end of range ({end}) above maximum ({bounds.highest}): {part}")
+    if start > end:
+        raise ValueError(f"beginning of range ({start}) beyond end of range ({end}): {part}")
+    if step == 0:
+        raise ValueError(f"step of range should be a positive number: {part}")
+    return CronField(frozenset(range(start, end + 1, step)), is_open and step == 1)
+
+
+def _parse_value(text: str, bounds: _Bounds) -> int:
+    return bounds.lowest + bounds.names.index(text.lower()) if text.lower() in bounds.names else _parse_int(text)
+
+
+def _parse_int(text: str) -> int:
+    if not text.isdecimal():
+        raise ValueError(f'failed to parse int from {text}: strconv.Atoi: parsing "{text}": invalid syntax')
+    return int(text)
 
 
 def schedule_problem(schedule: str) -> str | None:
     """Return the parser's error for *schedule*, or None if it is a valid cron expression or descriptor."""
     if schedule.startswith(EVERY):
         return _duration_problem(schedule)
-    if schedule.startswith("@"):
-        return None if schedule in _DESCRIPTORS else f"unrecognized descriptor: {schedule}"
-    fields = schedule.split()
-    if len(fields) != 5:
-        return f"expected exactly 5 fields, found {len(fields)}: [{' '.join(fields)}]"
-    for field, bounds in zip(fields, _FIELDS, strict=True):
-        for part in field.split(","):
-            problem = _range_problem(part, bounds)
-            if problem:
-                return problem
+    try:
+        parse_schedule(schedule)
+    except ValueError as error:
+        return str(error)
     return None
 
 
@@ -128,36 +149,3 @@ def time_zone_problem(name: str) -> str | None:
         return "timeZone must be an explicit time zone as defined in https://www.iana.org/time-zones"
     known = zoneinfo.available_timezones()
     return f"unknown time zone {name}" if known and name not in known else None
-
-
-def _range_problem(part: str, bounds: tuple[int, int, tuple[str, ...], int]) -> str | None:
-    """Return the parser's error for one comma-separated *part* of a cron field, or None."""
-    lowest, highest, names, first = bounds
-    span, *steps = part.split("/")
-    ends = span.split("-")
-    if len(ends) > 2:
-        return f"too many hyphens: {part}"
-    if len(steps) > 1:
-        return f"too many slashes: {part}"
-    numbers: list[int] = []
-    for text in [] if span in ("*", "?") else [*ends]:
-        if text.lower() in names:
-            numbers.append(names.index(text.lower()) + first)
-        elif re.fullmatch(r"\d+", text):
-            numbers.append(int(text))
-        else:
-            return f'failed to parse int from {text}: strconv.Atoi: parsing "{text}": invalid syntax'
-    start, end = (numbers[0], numbers[-1]) if numbers else (lowest, highest)
-    if steps:
-        if not re.fullmatch(r"\d+", steps[0]):
-            return f'failed to parse int from {steps[0]}: strconv.Atoi: parsing "{steps[0]}": invalid syntax'
-        end = highest if len(ends) == 1 else end
-    if start < lowest:
-        return f"beginning of range ({start}) below minimum ({lowest}): {part}"
-    if end > highest:
-        return f"end of range ({end}) above maximum ({highest}): {part}"
-    if start > end:
-        return f"beginning of range ({start}) beyond end of range ({end}): {part}"
-    if steps and int(steps[0]) == 0:
-        return f"step of range should be a positive number: {part}"
-    return None

@@ -4,29 +4,21 @@
 preempt, and ``queue`` runs the scheduler during a simulation.
 """
 
-from gxsim.kube.scheduler.decision import Decision, Diagnosis, Nomination, PreemptionCandidate, SchedulingExplanation
+from gxsim.kube.scheduler.decision import Decision, SchedulingExplanation
 from gxsim.kube.scheduler.framework import Framework
 from gxsim.kube.scheduler.place import place
-from gxsim.kube.scheduler.status import UNRESOLVABLE, UNSCHEDULABLE, Rejection
+from gxsim.kube.scheduler.status import Rejection
 from gxsim.kube.scheduler.trial_state import trial_state
-from gxsim.kube.scheduler.volumes import PodVolumes, bind_volumes, provisioned_volume
-from gxsim.model.k8s.scheduler_profile import DEFAULT_PROFILE, SchedulerProfile, ScoringStrategy
+from gxsim.kube.scheduler.volumes import provisioned_volume
+from gxsim.model.k8s.scheduler_profile import DEFAULT_PROFILE, SchedulerProfile
 
 __all__ = [
     "DEFAULT_PROFILE",
-    "UNRESOLVABLE",
-    "UNSCHEDULABLE",
     "Decision",
-    "Diagnosis",
     "Framework",
-    "Nomination",
-    "PodVolumes",
-    "PreemptionCandidate",
     "Rejection",
     "SchedulerProfile",
     "SchedulingExplanation",
-    "ScoringStrategy",
-    "bind_volumes",
     "place",
     "provisioned_volume",
     "trial_state",

@@ -80,9 +80,8 @@ def _owners_without_pods(objects: MonitoringObjects) -> Iterator[tuple[Document,
     """Yield each operator object that should have pods but has none in the input, with its process name."""
     for process, (signature, _) in _PROGRAMS.items():
         for owner in objects.of_kind(process.capitalize()):
-            if find_owned_program(owner, find_programs(objects.cluster, signature)) is None and not is_scaled_to_zero(
-                owner
-            ):
+            program = find_owned_program(owner, find_programs(objects.cluster, signature))
+            if program is None and not is_scaled_to_zero(owner):
                 yield owner, process
 
 

@@ -91,11 +91,8 @@ def _unsupported_field_notes(spec: ConfigNode, subject: str) -> list[Note]:
         if spec[name]
     ]
     if spec["shards"].integer(1) > 1:
-        notes.append(
-            not_modelled_note(
-                spec["shards"], f"shards of {subject}", ("the first shard is assumed to scrape all targets")
-            )
-        )
+        reason = "the first shard is assumed to scrape all targets"
+        notes.append(not_modelled_note(spec["shards"], f"shards of {subject}", reason))
     return notes
 
 

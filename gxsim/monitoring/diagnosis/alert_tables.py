@@ -363,11 +363,8 @@ def _rule_row(
         verdict, why = _baseline_verdict(baseline, rule_index, in_baseline)
     elif after_s:
         verdict, why = FIRES, _explain_dropped(rule_index, outcomes) or _explain_early_end(rule_index, outcomes)
-        if any(
-            fired.rule == rule_index and guess.others
-            for outcome in outcomes
-            for fired, guess in outcome.guesses.items()
-        ):
+        guesses = (*outcome.guesses.items() for outcome in outcomes)
+        if any(fired.rule == rule_index and guess.others for fired, guess in guesses):
             why = "; ".join(filter(None, ("the failure that causes it is uncertain", why)))
     elif rule_index in baseline.unknown:
         verdict, why = UNKNOWN, baseline.unknown[rule_index]
@@ -440,10 +437,8 @@ def _baseline_verdict(baseline: AlertBaseline, rule_index: int, firings: Sequenc
     for_subjects = f" for {listed(subjects, 2)}" if subjects else ""
     if unscraped := baseline.unscraped(rule_index):
         return WITHOUT_NEED, f"it fires {when} in the baseline: {unscraped}"
-    return (
-        WITHOUT_NEED,
-        f"it fires {when}{for_subjects} in the baseline (value {format_sample_value(firings[0].value)})",
-    )
+    value = format_sample_value(firings[0].value)
+    return WITHOUT_NEED, f"it fires {when}{for_subjects} in the baseline (value {value})"
 
 
 def _explain_never_firing(

@@ -92,10 +92,8 @@ def explain_unknown(replica: PrometheusReplica, rule: PrometheusRule) -> str:
     """Explain why gxsim cannot tell whether *rule* would fire, or return "" if it can."""
     if rule in replica.evaluated.unsupported:
         return replica.evaluated.unsupported[rule]
-    return next(
-        filter(None, (_explain_unknown_selector(replica, selector) for selector in scraped_selectors(replica, rule))),
-        "",
-    )
+    reasons = (_explain_unknown_selector(replica, selector) for selector in scraped_selectors(replica, rule))
+    return next(filter(None, reasons), "")
 
 
 def _explain_unknown_selector(replica: PrometheusReplica, selector: VectorSelector) -> str:
@@ -128,10 +126,8 @@ def _unsupported_discovery(replica: PrometheusReplica, selector: VectorSelector)
     """Return an unsupported discovery setting of a job that *selector* names, or "" if there is none."""
     jobs = (job for job in replica.scraped.prometheus.jobs if job.unsupported_setting)
     named = [matcher for matcher in selector.matchers if matcher.name == "job"]
-    return next(
-        (job.unsupported_setting for job in jobs if named and all(matcher.matches(job.job_name) for matcher in named)),
-        "",
-    )
+    matching = (job for job in jobs if named and all(matcher.matches(job.job_name) for matcher in named))
+    return next((job.unsupported_setting for job in matching), "")
 
 
 def _misspelling_hint(replica: PrometheusReplica, name: str) -> str:
@@ -191,9 +187,8 @@ def matching_targets(replica: PrometheusReplica, selector: VectorSelector) -> li
 def rule_assumptions(replica: PrometheusReplica, rule: PrometheusRule) -> Iterator[MetricAssumption]:
     """Yield the assumptions behind the metrics that *rule* reads."""
     for selector in scraped_selectors(replica, rule):
-        for exporter in dict.fromkeys(
-            candidate for target in matching_targets(replica, selector) for candidate in target.exporters
-        ):
+        exporters = (*target.exporters for target in matching_targets(replica, selector))
+        for exporter in dict.fromkeys(exporters):
             is_provider = selector.name in exporter.metrics or selector.name in exporter.assumptions
             if is_provider and (reason := exporter.assumption(selector.name)):
                 yield MetricAssumption(selector.name, reason)

@@ -86,11 +86,9 @@ def _over_limit(
     for replica in replicas:
         over_limit_ms = replica.evaluated.over_limit_ms
         dependencies = rule_with_dependencies(replica, rule) if over_limit_ms else ()
-        yield from (
-            (replica, dependency, over_limit_ms[dependency])
-            for dependency in dependencies
-            if dependency in over_limit_ms
-        )
+        for dependency in dependencies:
+            if dependency in over_limit_ms:
+                yield replica, dependency, over_limit_ms[dependency]
 
 
 def _describe_limit(replica: PrometheusReplica, rule: PrometheusRule) -> str:
@@ -239,10 +237,8 @@ def _explain_only_pending(
     end_ms = inspector.replica.run.unix_ms(inspector.replica.run.timeline.horizon_s)
 
     def held_s(activation: Activation) -> float:
-        return (
-            (end_ms if activation.ended_ms is None else activation.ended_ms - activation.interval_ms)
-            - activation.pending_ms
-        ) / 1000
+        last_ms = end_ms if activation.ended_ms is None else activation.ended_ms - activation.interval_ms
+        return (last_ms - activation.pending_ms) / 1000
 
     longest = max(pending, key=held_s)
     wait, distance = f"for: {human_duration(rule.for_s)}", 1 - held_s(longest) / rule.for_s if rule.for_s else 0.0
@@ -504,12 +500,8 @@ def _earlier_activations(
 ) -> list[Activation]:
     """Return the activations that preceded *firing*, latest first: of the same alert, or from an older target."""
     pending_ms, firing_ms = map(replicas[0].run.unix_ms, (firing.pending_s, firing.firing_s))
-    earlier = (
-        activation
-        for replica in replicas
-        for activation in replica.activations.get(rule, ())
-        if activation.pending_ms < pending_ms
-    )
+    activations = (*replica.activations.get(rule, ()) for replica in replicas)
+    earlier = (activation for activation in activations if activation.pending_ms < pending_ms)
     ended = [
         activation for activation in earlier if activation.ended_ms is not None and activation.ended_ms <= firing_ms
     ]

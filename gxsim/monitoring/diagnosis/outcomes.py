@@ -100,11 +100,7 @@ class AlertBaseline:
     @cached_property
     def unknown(self) -> Mapping[int, str]:
         """The reason why gxsim cannot tell whether a rule would fire, by rule index."""
-        reasons = (
-            (rule_index, explain_unknown(replica, self.watch.rules[rule_index]))
-            for rule_index, replica in self._replicas.items()
-        )
-        return {rule_index: reason for rule_index, reason in reasons if reason}
+        return self._collect_by_rule(explain_unknown)
 
     @cached_property
     def firings(self) -> list[Firing]:
@@ -120,11 +116,7 @@ class AlertBaseline:
     @cached_property
     def corrections(self) -> Mapping[int, Correction]:
         """The correction of each rule that has one, by rule index."""
-        candidates = (
-            (rule_index, find_correction(replica, self.watch.rules[rule_index]))
-            for rule_index, replica in self._replicas.items()
-        )
-        return {rule_index: correction for rule_index, correction in candidates if correction}
+        return self._collect_by_rule(find_correction)
 
     @cached_property
     def corrected_firings(self) -> list[Firing]:
@@ -196,6 +188,11 @@ class AlertBaseline:
                 self._explain_silences(watch, outcome) if is_judged or position < MAX_EXPLAINED_FAILURES else outcome
             )
         return outcomes
+
+    def _collect_by_rule[T](self, inspect: Callable[[PrometheusReplica, PrometheusRule], T | None]) -> dict[int, T]:
+        """Return what *inspect* finds for each rule that a replica evaluates, by rule index."""
+        results = {index: inspect(replica, self.watch.rules[index]) for index, replica in self._replicas.items()}
+        return {index: result for index, result in results.items() if result}
 
     @cached_property
     def _corrected_rules(self) -> Mapping[PrometheusRule, PrometheusRule]:

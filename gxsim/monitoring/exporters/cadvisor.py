@@ -15,6 +15,7 @@ from gxsim.model.prometheus.prometheus import KUBELET
 from gxsim.monitoring.base.exporter import NONE, Exporter, ExposedSeries, MetricFunction, ScrapeEndpoint
 from gxsim.monitoring.base.run import MonitoredRun
 from gxsim.monitoring.base.signals import HISTORY_S, Signal, combine, constant, counter
+from gxsim.monitoring.exporters.components import answers_with_token
 from gxsim.monitoring.exporters.hosts import (
     boots_s,
     cap,
@@ -24,7 +25,7 @@ from gxsim.monitoring.exporters.hosts import (
     start_time,
 )
 from gxsim.monitoring.exporters.kube_state.families import snapshot_s
-from gxsim.monitoring.exporters.kubelet import has_sandbox, kubelet_answers
+from gxsim.monitoring.exporters.kubelet import has_sandbox
 from gxsim.monitoring.exporters.usage import (
     ASSUMED_CPU,
     ASSUMED_MEMORY,
@@ -198,7 +199,7 @@ def _machine_metric(amount: Callable[[MonitoredRun, int], float]) -> MetricFunct
 CADVISOR = Exporter(
     name="cadvisor",
     serves=lambda run, endpoint: endpoint.process == KUBELET and endpoint.path.endswith("/metrics/cadvisor"),
-    answers=kubelet_answers,
+    answers=answers_with_token,
     with_timestamps=TIMESTAMPED_METRICS,
     metrics={
         "container_cpu_usage_seconds_total": _cgroup_metric(

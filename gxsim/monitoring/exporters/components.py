@@ -24,6 +24,7 @@ COMPONENT_ASSUMPTIONS = {
     "process_start_time_seconds": "processes started three days before the run",
 }
 TOKEN_CACHE_S = 10.0  # CacheTTL of NewDelegatingAuthenticationOptions in apiserver pkg/server/options/authentication.go
+KUBELET_TOKEN_CACHE_S = 120.0  # CacheTTL of Authentication.Webhook in pkg/kubelet/apis/config/v1beta1/defaults.go
 
 
 class EtcdFailures(NamedTuple):
@@ -154,9 +155,10 @@ COMPONENT_METRICS: dict[str, MetricFunction] = {
 }
 
 
-def _answers_with_token(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Signal:
+def answers_with_token(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Signal:
     """Return a signal that is 1 while the process runs and can verify the token of a scrape."""
-    return component_runs(run, endpoint).during(run.cached(can_authenticate_scrapes, TOKEN_CACHE_S), 0.0)
+    cached_s = KUBELET_TOKEN_CACHE_S if endpoint.process == KUBELET else TOKEN_CACHE_S
+    return component_runs(run, endpoint).during(run.cached(can_authenticate_scrapes, cached_s), 0.0)
 
 
 def _is_leader(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Signal:
@@ -197,7 +199,7 @@ def _pending_pods(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[Expos
 SCHEDULER_METRICS = Exporter(
     name=SCHEDULER,
     serves=lambda run, endpoint: endpoint.process == SCHEDULER and endpoint.path.endswith("/metrics"),
-    answers=_answers_with_token,
+    answers=answers_with_token,
     metrics={
         **COMPONENT_METRICS,
         "leader_election_master_status": _leader_status,
@@ -209,7 +211,7 @@ SCHEDULER_METRICS = Exporter(
 CONTROLLER_MANAGER_METRICS = Exporter(
     name=CONTROLLER_MANAGER,
     serves=lambda run, endpoint: endpoint.process == CONTROLLER_MANAGER and endpoint.path.endswith("/metrics"),
-    answers=_answers_with_token,
+    answers=answers_with_token,
     metrics={**COMPONENT_METRICS, "leader_election_master_status": _leader_status},
     not_simulated={"workqueue_*": "controller work queues"},
     assumptions=COMPONENT_ASSUMPTIONS,

@@ -18,8 +18,7 @@ from gxsim.monitoring.base.signals import Signal, combine, constant, counter, su
 from gxsim.monitoring.exporters.components import (
     COMPONENT_ASSUMPTIONS,
     COMPONENT_METRICS,
-    can_authenticate_scrapes,
-    component_runs,
+    answers_with_token,
     restarts_s,
 )
 from gxsim.monitoring.exporters.hosts import event_counter, node_metric, pods_ever_on
@@ -30,13 +29,6 @@ from gxsim.monitoring.exporters.usage import (
     network_file_system,
     node_file_system,
 )
-
-TOKEN_CACHE_S = 120.0  # CacheTTL of Authentication.Webhook in pkg/kubelet/apis/config/v1beta1/defaults.go
-
-
-def kubelet_answers(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Signal:
-    """Return a signal that is 1 while the kubelet runs and can verify the token of a scrape."""
-    return component_runs(run, endpoint).during(run.cached(can_authenticate_scrapes, TOKEN_CACHE_S), 0.0)
 
 
 def has_sandbox(run: MonitoredRun, pod: int) -> Signal:
@@ -152,7 +144,7 @@ def _probes(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedSeri
 KUBELET_METRICS = Exporter(
     name=KUBELET,
     serves=lambda run, endpoint: endpoint.process == KUBELET and endpoint.path.endswith("/metrics"),
-    answers=kubelet_answers,
+    answers=answers_with_token,
     metrics={
         **COMPONENT_METRICS,
         "kubelet_node_name": _node_name,
@@ -188,7 +180,7 @@ KUBELET_METRICS = Exporter(
 KUBELET_PROBES = Exporter(
     name="kubelet probes",
     serves=lambda run, endpoint: endpoint.process == KUBELET and endpoint.path.endswith("/metrics/probes"),
-    answers=kubelet_answers,
+    answers=answers_with_token,
     metrics={"prober_probe_total": _probes},
     assumptions={"prober_probe_total": "readiness and liveness probes fail only while the application does not answer"},
 )

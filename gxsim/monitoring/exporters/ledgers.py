@@ -138,12 +138,8 @@ def _executions(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[Observa
     """Yield the rate and duration of a peer's chaincode executions, per channel."""
     for member in run.cached(_members)[PEER, endpoint.pod]:
         duration_s = constant(_flow(run, member).channel.endorsement_s)
-        yield Observations(
-            {"channel": member.ledger.name},
-            _work(run, member).proposals,
-            duration_s,
-            run.container_starts_s(member.pod),
-        )
+        starts_s = run.container_starts_s(member.pod)
+        yield Observations({"channel": member.ledger.name}, _work(run, member).proposals, duration_s, starts_s)
 
 
 def _commits(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[Observations]:

@@ -1,6 +1,7 @@
 """The metrics of Prometheus, Alertmanager, their operator and its config-reloader, as far as their mixins read them."""
 
 from collections.abc import Callable, Iterator
+from functools import partial
 
 import numpy as np
 
@@ -77,9 +78,7 @@ def _alertmanagers(run: MonitoredRun, prometheus: Prometheus | None, pod: int) -
             by_address[ALERTMANAGER] = ALWAYS, ALWAYS
         else:
             port = PORTS[ALERTMANAGER][0]
-            for manager_pod in (
-                manager_pod for manager_pod in workload_pods(run, alertmanager.workload) if pod_ip(run, manager_pod)
-            ):
+            for manager_pod in filter(partial(pod_ip, run), workload_pods(run, alertmanager.workload)):
                 is_listed = all_of(
                     run.column("pod_exists", manager_pod), run.column_in("pod_terminating", manager_pod, 0)
                 )

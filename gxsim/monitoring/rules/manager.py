@@ -286,10 +286,8 @@ class _RuleEvaluator:
             for scheduled in sorted(self._rules, key=lambda rule: -len(self._upstream[rule])):
                 leads_ms[scheduled] += _to_ms(scheduled.rule.for_s) + 3 * scheduled.interval_ms
                 read_ms = reach_ms(scheduled.expression) + scheduled.query_offset_ms + self._settings.lookback_ms
-                for writer in (
-                    None,
-                    *(rule for rule in self._writers[scheduled] if scheduled not in self._upstream[rule]),
-                ):
+                writers = (rule for rule in self._writers[scheduled] if scheduled not in self._upstream[rule])
+                for writer in (None, *writers):
                     leads_ms[writer] = max(leads_ms[writer], leads_ms[scheduled] + read_ms)
         return leads_ms
 

@@ -160,11 +160,9 @@ def _relabel_targets(run: MonitoredRun, job: ScrapeConfig) -> Iterator[tuple[Scr
     """Yield the request, discovered target and is-static flag of each target that survives relabeling."""
     for discovery in (candidate for candidate in job.discoveries if candidate.role in KNOWN_ROLES):
         for group in discover_targets(run, discovery):
-            for origin in (
-                ()
-                if group.complete_prefixes and _drops_group(job, group.labels, group.complete_prefixes)
-                else group.targets()
-            ):
+            if group.complete_prefixes and _drops_group(job, group.labels, group.complete_prefixes):
+                continue
+            for origin in group.targets():
                 if origin.listed.is_never or (run.focus and _is_out_of_focus(run, origin)):
                     continue
                 if discovery.selectors and not apply_relabelings(

@@ -388,8 +388,7 @@ class IntrinsicHealth:
 
     def leaderless_state(self, group: Vertex) -> StateSeries:
         """Return a state that fails while *group* has quorum but cannot keep a leader (see ``raft.write_stalls``)."""
-        times_s, is_leaderless = self.timeline.levels(LEADERLESS, group.key)
-        return StateSeries.from_changes(times_s, np.where(is_leaderless > 0, FAILS, WORKS)) if len(times_s) else WORKING
+        return self._level_state(LEADERLESS, group.key, when_set=FAILS)
 
     def _control_plane_state(self, _: Vertex) -> StateSeries:
         """Return FAILS while the Timeline records the control plane as down."""
@@ -470,19 +469,18 @@ class IntrinsicHealth:
 
     def _disk_state(self, disk: Vertex) -> StateSeries:
         """Return FAILS while *disk* is full, and DEGRADED while it is low on space or has DiskPressure."""
-        keys = (("disk_short", disk.name), ("taint", disk.name, DISK_PRESSURE, "NoSchedule"))
-        levels = (self.timeline.levels(*key) for key in keys)
-        short = (
-            StateSeries.from_changes(times_s, np.where(is_short > 0, DEGRADED, WORKS))
-            for times_s, is_short in levels
-            if len(times_s)
-        )
-        return worst(self._full_disk_state(disk.name), *short)
+        short = self._level_state("disk_short", disk.name, when_set=DEGRADED)
+        tainted = self._level_state("taint", disk.name, DISK_PRESSURE, "NoSchedule", when_set=DEGRADED)
+        return worst(self._full_disk_state(disk.name), short, tainted)
+
+    def _level_state(self, *key: str, when_set: int = WORKS, when_zero: int = WORKS) -> StateSeries:
+        """Convert the Timeline's level *key* to a state. One that is never recorded always works."""
+        times_s, levels = self.timeline.levels(*key)
+        return StateSeries.from_changes(times_s, np.where(levels > 0, when_set, when_zero)) if len(times_s) else WORKING
 
     def _full_disk_state(self, node: str) -> StateSeries:
         """Return FAILS while the disk of the node named *node* is too full to write to."""
-        times_s, writable = self.timeline.levels("writable", node)
-        return StateSeries.from_changes(times_s, np.where(writable > 0, WORKS, FAILS)) if len(times_s) else WORKING
+        return self._level_state("writable", node, when_zero=FAILS)
 
     @cached_property
     def _has_full_disk(self) -> bool:
@@ -534,8 +532,7 @@ class IntrinsicHealth:
 
     def full_pvc_state(self, volume: Vertex) -> StateSeries:
         """Return a state that is DEGRADED while *volume*, a PVC with its own capacity, is full."""
-        times_s, writable = self.timeline.levels("writable_claim", volume.key)
-        return StateSeries.from_changes(times_s, np.where(writable > 0, WORKS, DEGRADED)) if len(times_s) else WORKING
+        return self._level_state("writable_claim", volume.key, when_zero=DEGRADED)
 
     @cached_property
     def lost_volumes(self) -> dict[str, list[LostVolume]]:

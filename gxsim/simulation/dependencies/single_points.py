@@ -215,11 +215,9 @@ class SinglePoints:
     def _named_pod_redundancy(self) -> dict[Dependent, Redundancy]:
         """Return the redundancy of each dependency that names specific pods of a Service."""
         members = dict[Dependent, Redundancy]()
-        for dependency in (
-            dependency
-            for dependency in self.graph.dependencies
-            if dependency.pods and dependency.target in self.members
-        ):
+        for dependency in self.graph.dependencies:
+            if not dependency.pods or dependency.target not in self.members:
+                continue
             if pods := [
                 pod for pod in self.members[dependency.target].pods if self.state.pod_names[pod] in dependency.pods
             ]:
