@@ -8,7 +8,7 @@ from gxsim.analysis.inputs.case import load
 from gxsim.kube.state import ClusterState
 from gxsim.loader.case import Case
 from gxsim.model.base.table import Table
-from gxsim.traffic.results.tables import traffic_tables
+from gxsim.traffic.results.all_tables import traffic_tables
 from gxsim.traffic.simulated import Traffic
 from tests.support.builders import dump_yaml
 

@@ -23,7 +23,8 @@ from gxsim.model.spec.users import Population, RateChange
 from gxsim.simulation.dependencies.delays import great_circle_km, node_delays, user_delays
 from gxsim.simulation.dependencies.health import Health
 from gxsim.traffic.capacity import compute_capacity
-from gxsim.traffic.results.tables import load_latency_table, traffic_tables
+from gxsim.traffic.results.all_tables import traffic_tables
+from gxsim.traffic.results.tables import load_latency_table
 from gxsim.traffic.run import run_traffic
 from gxsim.traffic.simulated import Traffic
 from gxsim.traffic.topology.link_faults import LinkFaults

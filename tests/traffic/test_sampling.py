@@ -5,7 +5,7 @@ import pytest
 
 from gxsim.analysis.questions.scenario.simulate import simulate
 from gxsim.traffic import sampling
-from gxsim.traffic.results.tables import traffic_tables
+from gxsim.traffic.results.all_tables import traffic_tables
 from gxsim.traffic.run import run_traffic
 from gxsim.traffic.vectorized.tally import ANSWERED
 from gxsim.util.rng import Streams

@@ -11,22 +11,14 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.kube.state import CPU, ClusterState
-from gxsim.model.base.table import AnyTable, Repeated, Row, Table, TableSchema
+from gxsim.model.base.table import Repeated, Row, Table, TableSchema
 from gxsim.model.spec.request_paths import Station
-from gxsim.traffic.results import placeholders
-from gxsim.traffic.results.caches import cache_table
-from gxsim.traffic.results.callers import caller_tables
-from gxsim.traffic.results.denied_calls import denied_call_tables
 from gxsim.traffic.results.growing_queues import (
     GrowingQueue,
     count_excess_requests,
     count_in_endless_queues,
-    find_growing_queues,
-    growing_queue_table,
 )
-from gxsim.traffic.results.overloads import Overloads
 from gxsim.traffic.results.replica_sums import busiest_resource_s, replica_sums, work_done_s
-from gxsim.traffic.results.saturation import saturation_table
 from gxsim.traffic.simulated import Traffic
 from gxsim.traffic.topology.phases import DISPLAY_ORDER, PHASES, USER_PHASES, user_phases
 from gxsim.traffic.vectorized.tally import ANSWERED, CAUSES, VISITS, WAIT
@@ -276,26 +268,6 @@ LOAD_LATENCY = TableSchema.of(LoadLatencyRow, "load_latency", given_by=("gxsim p
 PATH_LOAD_LATENCY = replace(
     LOAD_LATENCY, name="path_load_latency", about="Latency of each path, and of all together, as the load grows"
 )
-
-
-def traffic_tables(traffic: Traffic, state: ClusterState, *, shown: Traffic | None = None) -> list[AnyTable]:
-    """Build all tables of a simulated *traffic*. If *shown* is given, the tables by path cover only its routes."""
-    overloads = Overloads(traffic)
-    queues, overloaded = find_growing_queues(overloads), overloads.table()
-    shown, plan = shown or traffic, traffic.plan
-    return [
-        placeholders.hide_assumed_latency(path_table(shown, queues), shown.plan),
-        placeholders.hide_assumed_steps(waterfall_table(traffic), plan),
-        placeholders.hide_assumed_stations(station_table(traffic), plan),
-        placeholders.hide_assumed_nodes(node_traffic_table(traffic, state), plan),
-        placeholders.hide_assumed_saturation(saturation_table(traffic, overloaded), plan),
-        placeholders.hide_assumed_intervals(time_series_table(shown, queues), shown.plan),
-        cache_table(traffic),
-        *([placeholders.hide_assumed_steps(growing_queue_table(traffic, queues), plan)] if queues else []),
-        *([placeholders.hide_assumed_overloads(overloaded, plan)] if len(overloaded) else []),
-        *caller_tables(traffic, state),
-        *denied_call_tables(shown),
-    ]
 
 
 # ---- paths ----------------------------------------------------------------------------------------------------------

@@ -22,8 +22,8 @@ from gxsim.simulation.results.consensus import leader_table, write_gap_table
 from gxsim.traffic.results.connections import connection_table
 from gxsim.util.rng import Streams
 lazy from gxsim.analysis.questions.scenario.channels import LEDGER_ASSUMPTIONS, simulate_ledgers
+lazy from gxsim.traffic.results.all_tables import traffic_tables
 lazy from gxsim.traffic.results.retried import bridged_tables
-lazy from gxsim.traffic.results.tables import traffic_tables
 lazy from gxsim.traffic.run import ASSUMPTIONS as TRAFFIC_ASSUMPTIONS
 lazy from gxsim.traffic.run import run_traffic
 

@@ -44,6 +44,7 @@ from gxsim.simulation.results.health import HEALTH
 from gxsim.simulation.results.ranges import FAILED_REQUESTS, RANGES, RangeRow, RunMetrics
 from gxsim.simulation.results.scope import NamespaceScope, resolve_scope
 from gxsim.traffic.capacity import CPU
+from gxsim.traffic.results.all_tables import traffic_tables
 from gxsim.traffic.results.assumed_steps import find_untimed_paths
 from gxsim.traffic.results.placeholders import hide_assumed_latency
 from gxsim.traffic.results.request_failures import REQUEST_FAILURES, RequestFailures
@@ -58,7 +59,6 @@ from gxsim.traffic.results.tables import (
     delay_comparison_table,
     load_latency_table,
     path_load_latency_table,
-    traffic_tables,
 )
 from gxsim.traffic.run import LEVELS, load_curve, run_traffic
 from gxsim.traffic.simulated import Traffic
