@@ -209,8 +209,7 @@ def main() -> None:
     except Exception as error:
         message, code = _describe_error(error)
         if isinstance(error, ScenarioError):
-            for line in (*_error_lines(error), *_skipped_lines(skipped, message)):
-                echo(line, err=True)
+            echo(*_error_lines(error), *_skipped_lines(skipped, message), err=True)
         elif message:
             echo(f"error: {message}", err=True)
         sys.exit(code)

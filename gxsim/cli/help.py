@@ -5,7 +5,6 @@ import re
 import textwrap
 from collections.abc import Mapping
 from enum import Enum, IntEnum, auto
-from functools import wraps
 from typing import Annotated, Any, NamedTuple
 
 import typer
@@ -13,7 +12,7 @@ from typer.core import TyperCommand
 
 from gxsim.cli.common.edits import FLAGS
 from gxsim.cli.common.output import echo
-from gxsim.cli.common.view import Command, parameters_of, set_parameters
+from gxsim.cli.common.view import Command, wrapping
 from gxsim.cli.habits import normalize_arguments, takes_only_paths
 from gxsim.model.k8s.export_command import SNAPSHOT
 
@@ -266,16 +265,12 @@ class CommandWithHelp(TyperCommand):
 
 def with_full_help(command: Command) -> Command:
     """Add ``--help-all`` to *command*, which does not receive it."""
+    declaration = typer.Option(FULL_HELP_OPTION, callback=_print_full_help, is_eager=True, help="Show every option.")
 
-    @wraps(command)
-    def run(*, help_all: bool, **arguments: Any) -> None:
+    @wrapping(command)
+    def run(*, help_all: Annotated[bool, declaration] = False, **arguments: Any) -> None:
         command(**arguments)
 
-    declaration = typer.Option(FULL_HELP_OPTION, callback=_print_full_help, is_eager=True, help="Show every option.")
-    parameter = inspect.Parameter(
-        "help_all", inspect.Parameter.KEYWORD_ONLY, default=False, annotation=Annotated[bool, declaration]
-    )
-    set_parameters(run, [*parameters_of(command).values(), parameter])
     return run
 
 
@@ -352,9 +347,7 @@ def _write_section(title: str, parameters: list[Any], formatter: Any, *, is_brie
 
 
 def _name_shared_options(command: str, shared: Mapping[str, list[Any]], formatter: Any) -> None:
-    names: list[str] = []
-    for options in shared.values():
-        names += (min(option.opts, key=len) for option in options)
+    names = [min(option.opts, key=len) for options in shared.values() for option in options]
     if not names:
         return
     with formatter.section(f"Shared options (gxsim {command} {FULL_HELP_OPTION} explains everything)"):

@@ -30,10 +30,13 @@ from gxsim.notebook.reply import Reply, frames_html, notes_frame
 from gxsim.notebook.source import ClusterRecipe, LiveCluster, Prometheus, RecipeStep
 from gxsim.util.atomic_write import check_output_file
 from gxsim.util.gc_tuning import collector_paused, keep_freed_memory
+lazy from gxsim.analysis.base.result import Size
+lazy from gxsim.analysis.failures.targets.suite import SuiteInput
 lazy from gxsim.commands.changes.diff.diff import diff_revisions
+lazy from gxsim.commands.changes.diff.result import DiffResult
 lazy from gxsim.commands.inputs.snapshot.saved_state import encode_cluster
 lazy from gxsim.commands.inputs.snapshot.snapshot_file import check_name, write_lines
-lazy from gxsim.notebook.pictures import cluster_image, draw_figure
+lazy from gxsim.notebook.pictures import draw_figure, nodes_image
 lazy from gxsim.notebook.totals import totals_grid, totals_line
 lazy from gxsim.report.common.answer import Answer
 lazy from gxsim.report.html import answer_html
@@ -43,9 +46,6 @@ if TYPE_CHECKING:
     from matplotlib.axes import Axes
     from matplotlib.figure import Figure
 
-    from gxsim.analysis.base.result import Size
-    from gxsim.analysis.failures.targets.suite import SuiteInput
-    from gxsim.commands.changes.diff.result import DiffResult
     from gxsim.notebook.explorer import Explorer
 
 
@@ -364,7 +364,7 @@ class Cluster(ClusterCommands):
         check_output_file(path, list_inputs(case))
         write_lines([encode_cluster(self._placed)], path, private=True)
 
-    def explore(self, view: str = "pods") -> Explorer[Cluster]:
+    def explore(self, view: str = "pods") -> Explorer:
         """Show widgets that raise the demand, fail or add nodes, and scale workloads. Requires ipywidgets.
 
         Parameters
@@ -393,7 +393,7 @@ class Cluster(ClusterCommands):
             from gxsim.notebook.explorer import Explorer
         except ModuleNotFoundError as error:
             raise ModuleNotFoundError("explore() needs ipywidgets: pip install ipywidgets", name=error.name) from None
-        return Explorer(self, self._placed, lambda changed: changed._source, view)
+        return Explorer(self, self._placed, view)
 
     # Changes
 
@@ -676,7 +676,7 @@ class Cluster(ClusterCommands):
         frames = [*CLUSTER_TABLES]
         footer = frames_html([*frames, "devices"] if build_device_table(placed.state) else frames)
         with advising_in_python(find_variable(self)):
-            return answer_html(summary, figure=cluster_image(placed), footer=footer)
+            return answer_html(summary, figure=nodes_image(placed), footer=footer)
 
 
 def _usage_input(usage: Any) -> Any:

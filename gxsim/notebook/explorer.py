@@ -4,11 +4,13 @@ from __future__ import annotations  # so that users can read signatures without 
 
 import threading
 from collections import Counter
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 from concurrent.futures import Future, wait
-from typing import TYPE_CHECKING, Any, NamedTuple, cast
+from typing import Any, NamedTuple
 
 import ipywidgets
+lazy from IPython import get_ipython
+lazy from IPython.display import DisplayHandle
 
 from gxsim.analysis.fit.placement.inventory import list_workload_pods
 from gxsim.analysis.fit.placement.place import Placed
@@ -18,17 +20,12 @@ from gxsim.loader.node_pools.membership import name_pools
 from gxsim.loader.node_pools.node_sets import PREFIXES, NodeSetKind, describe_node_set
 from gxsim.model.k8s.node import REGION_LABELS, zone_of
 from gxsim.model.k8s.node_names import shorten_node_names
-from gxsim.notebook.commands import ClusterCommands
 from gxsim.notebook.explorer_variants import MAX_CACHED, ExplorerQuestion, Settings, Variants
 from gxsim.notebook.explorer_views import VIEWS, ExplorerPage, build_page
 from gxsim.notebook.explorer_worker import ExplorerWorker
 from gxsim.report.html import cell_html, collapsed, paragraph, status_html
-
-if TYPE_CHECKING:
-    from IPython.display import DisplayHandle
-
-    from gxsim.notebook.reply import Reply
-    from gxsim.notebook.source import ClusterRecipe
+lazy from gxsim import Cluster
+lazy from gxsim.notebook.reply import Reply
 
 MAX_GROWTH_PERCENT = 300
 MONTHLY_STEP_PERCENT, MONTHLY_PERCENT, MAX_MONTHLY_PERCENT = 0.5, 3.0, 10.0
@@ -56,7 +53,7 @@ class Confirmation(NamedTuple):
     page: Future[ExplorerPage]
 
 
-class Explorer[ClusterT: ClusterCommands]:
+class Explorer:
     """An answer with its picture, and widgets that change the cluster and its load.
 
     All views have one headline, which is the worst of their verdicts. A move shows its picture first, and marks the
@@ -73,14 +70,12 @@ class Explorer[ClusterT: ClusterCommands]:
         The plan counts for the headline from when its view is opened until ``reset``.
     """
 
-    def __init__(
-        self, cluster: ClusterT, placed: Placed, source_of: Callable[[ClusterT], ClusterRecipe], view: str = "pods"
-    ):
+    def __init__(self, cluster: Cluster, placed: Placed, view: str = "pods"):
         if not isinstance(view, str) or view not in VIEWS:
             raise ScenarioError(Argument("view", str(view)), f"unknown view; {suggest_name(view, VIEWS)}")
-        self._variants = Variants(cluster, source_of)
+        self._variants = Variants(cluster)
         self._missing_inputs = self._variants.missing_inputs
-        self._worker = ExplorerWorker(cluster, source_of) if len(placed.state.pod_names) > MAX_INSTANT_PODS else None
+        self._worker = ExplorerWorker(cluster) if len(placed.state.pod_names) > MAX_INSTANT_PODS else None
         self._final_pages: dict[tuple[str, Settings], ExplorerPage] = {}  # the oldest first
         self._page, self._error = ExplorerPage("", ""), ""
         self._confirmation: Confirmation | None = None  # of the page that is shown, until it is final
@@ -171,19 +166,17 @@ class Explorer[ClusterT: ClusterCommands]:
         _set_usable(self.load, "load" not in self._missing_inputs)
 
     @property
-    def cluster(self) -> ClusterT:
+    def cluster(self) -> Cluster:
         """The cluster with the chosen replicas, load and extra nodes, but without failures and ``workload_growth``."""
         return self._variants.get_cluster(self._settings.changes)
 
     @property
-    def after(self) -> ClusterT:
+    def after(self) -> Cluster:
         """``cluster`` after the failure of the nodes in ``lost``, as ``lose`` leaves it."""
         settings = self._settings
         if not settings.failed_nodes:
             return self.cluster
-        return cast(
-            ClusterT, self._variants.ask(ExplorerQuestion("lose", settings.changes, settings.failed_nodes)).after
-        )
+        return self._variants.ask(ExplorerQuestion("lose", settings.changes, settings.failed_nodes)).after
 
     @property
     def answer(self) -> Reply | None:
@@ -365,7 +358,6 @@ class Explorer[ClusterT: ClusterCommands]:
 
 def _has_user() -> bool:
     """Return False if a tool such as nbconvert runs the cell. Those allow no input."""
-    from IPython import get_ipython
 
     kernel = getattr(get_ipython(), "kernel", None)
     return bool(kernel and kernel.get_parent().get("content", {}).get("allow_stdin"))

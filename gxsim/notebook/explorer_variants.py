@@ -1,7 +1,7 @@
 """The changed clusters that the explorer's controls stand for, and their cached answers."""
 
 import shlex
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import cached_property, lru_cache
 from typing import Any, NamedTuple
@@ -15,14 +15,13 @@ from gxsim.analysis.fit.utilisation.meter import has_load, has_requests
 from gxsim.commands.capacity.headroom.fullness import FullnessMeter
 from gxsim.errors import ScenarioError
 from gxsim.loader.node_pools.node_sets import find_nodes
-from gxsim.notebook.commands import ClusterCommands
 from gxsim.notebook.explorer_needs import NEEDS_GROWTH, NEEDS_REQUESTS, NEEDS_USAGE
-from gxsim.notebook.pictures import cluster_image, failure_image
+from gxsim.notebook.pictures import nodes_image
 from gxsim.notebook.reply import Reply
-from gxsim.notebook.source import ClusterRecipe
 from gxsim.report.capacity.names import join_nodes
 from gxsim.report.common.answer import Answer
 from gxsim.simulation.storage.plan import has_storage_growth
+lazy from gxsim import Cluster
 
 MAX_CACHED = 16  # changed clusters, and answers
 MAX_FAILURE_LENGTH = 40
@@ -68,13 +67,14 @@ class ExplorerQuestion(NamedTuple):
 type Verdicts = dict[ExplorerQuestion, Answer]
 
 
-class Variants[ClusterT: ClusterCommands]:
+class Variants:
     """Changes *cluster* and answers questions about it. A change is rolled out only when an answer needs it."""
 
-    def __init__(self, cluster: ClusterT, source_of: Callable[[ClusterT], ClusterRecipe]):
-        self._first, self._source_of = cluster, source_of
+    def __init__(self, cluster: Cluster):
+        self._first = cluster
         self.get_cluster = lru_cache(MAX_CACHED)(self._change)
-        self.draw_nodes = lru_cache(1)(_draw_nodes)  # for a page that differs only in its headline
+        # For a page that differs only in its headline
+        self.draw_nodes = lru_cache(1)(lambda reply: nodes_image(reply.answer))
         self.get_meter = lru_cache(MAX_CACHED)(self._build_meter)
         self._get_reply = lru_cache(MAX_CACHED)(self._ask)
         self._get_loss_draft = lru_cache(MAX_CACHED)(self._lose_in_one_order)
@@ -159,20 +159,20 @@ class Variants[ClusterT: ClusterCommands]:
         arguments = "load_sweep=True" if question.has_sweep else ", ".join(map(repr, question.targets))
         if question.growth:
             arguments = f"growth={question.growth!r}"
-        return f"{self._source_of(self.get_cluster(question.changes)).python}.{question.command}({arguments})"
+        return f"{self.get_cluster(question.changes)._source.python}.{question.command}({arguments})"
 
     def format_command(self, question: ExplorerQuestion) -> str:
         """Return the command line that asks *question*, or an empty string if none can."""
         arguments = ("--sweep",) if question.has_sweep else question.targets
         if question.growth:
             arguments = ("--growth", question.growth)
-        return shlex.join(self._source_of(self.get_cluster(question.changes)).command(question.command, *arguments))
+        return shlex.join(self.get_cluster(question.changes)._source.command(question.command, *arguments))
 
-    def _change(self, changes: Changes) -> ClusterT:
+    def _change(self, changes: Changes) -> Cluster:
         if not changes:
             return self._first
         method, *arguments = changes[-1]
-        changed: ClusterT = getattr(self.get_cluster(changes[:-1]), method)(*arguments)
+        changed: Cluster = getattr(self.get_cluster(changes[:-1]), method)(*arguments)
         return changed
 
     def _build_meter(self, changes: Changes, growth: str) -> FullnessMeter:
@@ -207,7 +207,3 @@ def _summarise(reply: Reply[Any]) -> Answer:
     report = reply._report if is_unknown else reply._findings or reply._report
     blocks = report.blocks[:1] if is_unknown else ()
     return Answer(verdict=report.verdict, status=report.status, headline=report.headline, blocks=blocks, document=dict)
-
-
-def _draw_nodes(reply: Reply[Any]) -> str:
-    return cluster_image(reply.answer) if isinstance(reply.answer, Placed) else failure_image(reply.answer)

@@ -74,7 +74,7 @@ class ExplorerPage(NamedTuple):
     verdicts: Mapping[ExplorerQuestion, Answer] = frozendict()  # those that the worker knows
 
 
-def build_page(variants: Variants[Any], view: str, settings: Settings) -> ExplorerPage:
+def build_page(variants: Variants, view: str, settings: Settings) -> ExplorerPage:
     """Compute *view* for the *settings* of the controls, under the headline that all views share."""
     with advising_in_python("explorer.cluster"):
         screen = VIEWS[view](variants, settings)
@@ -109,7 +109,7 @@ class ViewVerdict(NamedTuple):
         return replace(self.report, headline=f"{', '.join(self.conditions).capitalize()}: {self.report.headline}")
 
 
-def rank_verdicts(variants: Variants[Any], settings: Settings, limits: Answer | None = None) -> list[ViewVerdict]:
+def rank_verdicts(variants: Variants, settings: Settings, limits: Answer | None = None) -> list[ViewVerdict]:
     """Return the verdicts of the views that have their input, worst first. A draft lacks the costly ones.
 
     Those without the failure stay among them, so a failure never improves the first.
@@ -133,7 +133,7 @@ def rank_verdicts(variants: Variants[Any], settings: Settings, limits: Answer | 
     return sorted(verdicts, key=lambda verdict: (-verdict.rank, len(verdict.conditions)))
 
 
-def _list_questions(variants: Variants[Any], settings: Settings) -> Iterator[tuple[ExplorerQuestion, float]]:
+def _list_questions(variants: Variants, settings: Settings) -> Iterator[tuple[ExplorerQuestion, float]]:
     """Yield each question behind the headline, and the load for which its answer holds.
 
     The costly ones are asked at 1x load, which keeps that slider quick. The bars find the overloads at any other.
@@ -153,7 +153,7 @@ def _list_questions(variants: Variants[Any], settings: Settings) -> Iterator[tup
         yield ExplorerQuestion("forecast", today.changes, growth=settings.monthly_growth), today.load
 
 
-def measure_limits(variants: Variants[Any], settings: Settings) -> tuple[Fullness, Answer]:
+def measure_limits(variants: Variants, settings: Settings) -> tuple[Fullness, Answer]:
     """Return how full each limit is, and a report that names the fullest. It checks too little to say OK."""
     simulated, growth = variants.select_simulated(settings), settings.workload_growth
     meter = variants.get_meter(simulated.changes, growth)
@@ -192,7 +192,7 @@ def headline_html(verdicts: Sequence[ViewVerdict], caption: str, *, is_draft: bo
     return html + paragraph([] if caption == worst.report.headline else [caption])
 
 
-def _describe_autoscaling(variants: Variants[Any], settings: Settings) -> Iterator[str]:
+def _describe_autoscaling(variants: Variants, settings: Settings) -> Iterator[str]:
     """Say which pods and nodes the controls have not added themselves, because those keep the bars from rising."""
     changes = variants.select_simulated(settings).changes
     if variants.has_hpas and settings.load != 1:
@@ -214,7 +214,7 @@ def _count_new_nodes(before: ClusterState, after: ClusterState) -> int:
     return sum(node.name not in before.node_index for node in after.nodes)
 
 
-def show_pods(variants: Variants[Any], settings: Settings) -> Screen:
+def show_pods(variants: Variants, settings: Settings) -> Screen:
     """Show the pods on their nodes, and the outages after a failure."""
     question = ExplorerQuestion("lose" if settings.failed_nodes else "place", settings.changes, settings.failed_nodes)
     simulated = variants.select_simulated(settings).changes
@@ -229,7 +229,7 @@ def show_pods(variants: Variants[Any], settings: Settings) -> Screen:
     return Screen(report.headline, [question], above, below, draft=report)
 
 
-def show_limits(variants: Variants[Any], settings: Settings) -> Screen:
+def show_limits(variants: Variants, settings: Settings) -> Screen:
     """Show how full each limit is."""
     fullness, report = measure_limits(variants, settings)
     questions = [ExplorerQuestion("headroom", settings.changes, growth=settings.workload_growth)]
@@ -242,7 +242,7 @@ def show_limits(variants: Variants[Any], settings: Settings) -> Screen:
     return Screen(report.headline, questions, bars, _foot_html(report), limits=report)
 
 
-def show_latency(variants: Variants[Any], settings: Settings) -> Screen:
+def show_latency(variants: Variants, settings: Settings) -> Screen:
     """Show latency against load: with all nodes, and once the pods of the failed ones are replaced."""
     simulated = variants.select_simulated(settings)
     questions = [ExplorerQuestion("paths", simulated.changes, has_sweep=True)]
@@ -276,7 +276,7 @@ def show_latency(variants: Variants[Any], settings: Settings) -> Screen:
     return Screen(caption, questions, paragraph(notes) + picture, _foot_html(replace(healthy._report, foot=foot)))
 
 
-def _show_one_load(variants: Variants[Any], settings: Settings) -> Screen:
+def _show_one_load(variants: Variants, settings: Settings) -> Screen:
     """Show the latency at the chosen load with all nodes up, for input that gives no curve."""
     question = ExplorerQuestion("paths", settings.changes, has_sweep=True)
     report = variants.ask(question)._report
@@ -287,12 +287,12 @@ def _show_one_load(variants: Variants[Any], settings: Settings) -> Screen:
     return Screen(report.headline, [question], table + paragraph(advice), _foot_html(report), draft=report)
 
 
-def show_storage(variants: Variants[Any], settings: Settings) -> Screen:
+def show_storage(variants: Variants, settings: Settings) -> Screen:
     """Show the disks and volumes over time."""
     return _show_forecast(variants, settings, draw_result, "Storage over time")
 
 
-def show_plan(variants: Variants[Any], settings: Settings) -> Screen:
+def show_plan(variants: Variants, settings: Settings) -> Screen:
     """Show what to change or buy if workloads grow at the monthly rate."""
 
     def draw(result: Any, canvas: Canvas) -> None:
@@ -302,7 +302,7 @@ def show_plan(variants: Variants[Any], settings: Settings) -> Screen:
 
 
 def _show_forecast(
-    variants: Variants[Any], settings: Settings, draw: Callable[[Any, Canvas], None], title: str, growth: str = ""
+    variants: Variants, settings: Settings, draw: Callable[[Any, Canvas], None], title: str, growth: str = ""
 ) -> Screen:
     question = ExplorerQuestion("forecast", settings._replace(load=1.0).changes, growth=growth)
     reply = variants.ask(question)
@@ -315,7 +315,7 @@ def _show_forecast(
     return Screen(report.headline, [question], above, below)
 
 
-VIEWS: dict[str, Callable[[Variants[Any], Settings], Screen]] = {
+VIEWS: dict[str, Callable[[Variants, Settings], Screen]] = {
     "pods": show_pods,
     "limits": show_limits,
     "latency": show_latency,

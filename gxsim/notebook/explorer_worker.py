@@ -5,19 +5,16 @@ A thread would share the caches of the cluster and the settings of matplotlib wi
 
 import os
 import pickle
-from collections.abc import Callable
 from concurrent.futures import Future
 from functools import cached_property, lru_cache, partial
-from typing import Any
 
 from joblib.externals.loky import ProcessPoolExecutor
 from joblib.externals.loky.backend.reduction import dumps
 
-from gxsim.notebook.commands import ClusterCommands
 from gxsim.notebook.explorer_variants import Settings, Variants, Verdicts
 from gxsim.notebook.explorer_views import ExplorerPage, build_page
-from gxsim.notebook.source import ClusterRecipe
 from gxsim.util.process_pool import exit_with_parent, without_ctrl_c
+lazy from gxsim import Cluster
 
 IDLE_TIMEOUT_S = 600  # after which the process ends and frees its memory; the next page starts another
 
@@ -25,8 +22,8 @@ IDLE_TIMEOUT_S = 600  # after which the process ends and frees its memory; the n
 class ExplorerWorker:
     """Builds one page at a time on its own copy of *cluster*, and remembers the answers behind them."""
 
-    def __init__(self, cluster: ClusterCommands, source_of: Callable[[Any], ClusterRecipe]):
-        self._cluster, self._source_of = cluster, source_of
+    def __init__(self, cluster: Cluster):
+        self._cluster = cluster
         self._pool: ProcessPoolExecutor | None = None
         self._last: Future[ExplorerPage] | None = None
 
@@ -48,7 +45,7 @@ class ExplorerWorker:
 
     @cached_property
     def _packed(self) -> bytes:
-        return bytes(dumps((self._cluster, self._source_of)))
+        return bytes(dumps(self._cluster))
 
 
 def _build_page(parent: int, packed: bytes, view: str, settings: Settings, verdicts: Verdicts) -> ExplorerPage:
@@ -59,5 +56,5 @@ def _build_page(parent: int, packed: bytes, view: str, settings: Settings, verdi
 
 
 @lru_cache(maxsize=1)
-def _unpack(packed: bytes) -> Variants[Any]:
-    return Variants(*pickle.loads(packed))  # from the parent process
+def _unpack(packed: bytes) -> Variants:
+    return Variants(pickle.loads(packed))  # from the parent process

@@ -13,7 +13,7 @@ from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.files.fields import suggest_name
 from gxsim.notebook.totals import totals_line
 from gxsim.report.capacity.node_blocks import draw_nodes
-from gxsim.report.capacity.node_contents import Contents, collect_contents
+from gxsim.report.capacity.node_contents import collect_contents
 from gxsim.report.charts.canvas import SIZES_INCHES, Chart, draw_chart
 from gxsim.report.charts.figure_svg import render_svg
 from gxsim.report.text.printable import printable_line
@@ -43,26 +43,17 @@ def draw_figure(
     """
     if not isinstance(size, str) or size not in SIZES_INCHES:
         raise ScenarioError(Argument("size", str(size)), f"unknown size; {suggest_name(size, SIZES_INCHES)}")
-    if ax is not None and isinstance(result, GraphAnswer):
-        raise ScenarioError(Argument("ax"), "this answer needs a figure of its own; call plot() without ax")
     if isinstance(result, GraphAnswer):
+        if ax is not None:
+            raise ScenarioError(Argument("ax"), "this answer needs a figure of its own; call plot() without ax")
         return graph_plot.figure(graph_plot.build_drawing(result))
     chart = partial(draw_change, *sides) if sides else partial(draw_result, result)
     return draw_chart(chart, totals_line(result) if isinstance(result, Placed) else title, size, ax)
 
 
-def cluster_image(placed: Placed) -> str:
-    """Return an HTML image of the nodes and their pods."""
-    return _image(collect_contents(placed.state))
-
-
-def failure_image(result: LossAnswer) -> str:
-    """Return an HTML image of the nodes and their pods at the end of a failure."""
-    return _image(contents_after(result))
-
-
-def _image(contents: Contents) -> str:
-    """Draw the nodes and pods in *contents* as an HTML image."""
+def nodes_image(result: Placed | LossAnswer) -> str:
+    """Return an HTML image of the nodes and their pods: as they are placed, or at the end of a failure."""
+    contents = collect_contents(result.state) if isinstance(result, Placed) else contents_after(result)
     blocks = [block for node in contents.nodes for block in node.blocks]
     facts = [f"{counted(len(contents.nodes), 'node')} with {counted(len(blocks), 'pod')}"]
     if moved := sum(block.has_arrived for block in blocks):

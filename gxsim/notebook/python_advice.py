@@ -11,6 +11,7 @@ from functools import cache, partial
 
 from gxsim.report.html import use_spelling
 from gxsim.util.sentences import Code, Command, Option, Part
+lazy import gxsim
 
 # The options whose keyword is not their name with underscores.
 KEYWORDS = {
@@ -88,7 +89,7 @@ def _spell_option(option: Option, variable: str) -> str:
         return f"{variable}.{CHANGES[flag]}({_spell_value(value)})"
     if keyword := _spell_keyword(flag, [value]):
         return keyword
-    if _find_keyword(flag) in _list_loading_keywords():
+    if _find_keyword(flag) in inspect.signature(gxsim.cluster).parameters:
         return f"gxsim.cluster(…, {_find_keyword(flag)}={_spell_value(value) if value else '…'})"
     return ""
 
@@ -121,14 +122,5 @@ def _quote(text: str) -> str:
 
 @cache
 def _list_methods() -> dict[str, inspect.Signature]:
-    from gxsim import Cluster  # which shows its answers with this module
-
-    methods = inspect.getmembers(Cluster, inspect.isfunction)
+    methods = inspect.getmembers(gxsim.Cluster, inspect.isfunction)
     return {name: inspect.signature(method) for name, method in methods if not name.startswith("_")}
-
-
-@cache
-def _list_loading_keywords() -> frozenset[str]:
-    from gxsim import cluster
-
-    return frozenset(inspect.signature(cluster).parameters)

@@ -5,11 +5,9 @@ from __future__ import annotations  # so that users can read signatures without 
 from msgspec import structs
 lazy import pandas
 
-from gxsim.analysis.questions.scenario.replay import Replay, replay
+from gxsim.analysis.questions.scenario.replay import Replay
 from gxsim.errors import ScenarioError
-from gxsim.loader.case import Case
 from gxsim.notebook.reply import Reply
-from gxsim.report.progress import shown_progress
 from gxsim.simulation.results.replay import ReplaySummaryRow
 
 
@@ -42,12 +40,6 @@ class ReplayReply(Reply[Replay]):
                 {"replay": name, "verdict": str(reply.answer.verdict), "cost_change": change, **structs.asdict(totals)}
             )
         return pandas.DataFrame(rows).set_index("replay")
-
-
-def replay_with_progress(case: Case, seed: int | None) -> ReplayReply:
-    """Replay *case*, and show the progress on standard error if that takes long."""
-    with shown_progress():
-        return ReplayReply(replay(case, seed=seed))
 
 
 def _period(result: Replay) -> tuple[float, float]:

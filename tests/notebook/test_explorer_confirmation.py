@@ -32,7 +32,7 @@ def cluster():
 
 @pytest.fixture
 def variants(cluster):
-    return Variants(cluster, lambda changed: changed._source)
+    return Variants(cluster)
 
 
 @pytest.fixture
@@ -117,7 +117,7 @@ def test_the_process_is_kept_only_after_it_has_finished_a_page(monkeypatch, outc
     pool, page = Mock(), Future()
     pool.submit.return_value = page
     monkeypatch.setattr(explorer_worker, "ProcessPoolExecutor", Mock(return_value=pool))
-    worker = ExplorerWorker(None, None)
+    worker = ExplorerWorker(None)
     worker.start("pods", UNCHANGED, {})
     if outcome == "failed":
         page.set_exception(MemoryError())

@@ -21,12 +21,12 @@ POOL = "cloud.google.com/gke-nodepool"
 
 @pytest.fixture(autouse=True)
 def nothing_is_drawn(monkeypatch):
-    monkeypatch.setattr(explorer_variants, "_draw_nodes", lambda _: "")
+    monkeypatch.setattr(explorer_variants, "nodes_image", lambda _: "")
     monkeypatch.setattr(explorer_views, "chart_image", lambda *_: "")
 
 
 def vary(*inputs, **options):
-    return Variants(gxsim.cluster(*inputs, **options), lambda changed: changed._source)
+    return Variants(gxsim.cluster(*inputs, **options))
 
 
 def build_cluster(web_cpu):

@@ -23,7 +23,7 @@ from gxsim.analysis.capacity.copies.free_capacity import SEARCH_LIMIT
 from gxsim.commands.failures.lose.report.loss_contents import contents_after
 from gxsim.commands.failures.survive.report import downtime_plot
 from gxsim.errors import ScenarioError
-from gxsim.notebook.pictures import cluster_image, failure_image
+from gxsim.notebook.pictures import nodes_image
 from gxsim.report.capacity.devices import DeviceTotals
 from gxsim.report.capacity.node_blocks import draw_nodes
 from gxsim.report.capacity.node_contents import LOST, ContentBlock, Contents, NodeContents
@@ -109,7 +109,7 @@ def test_pods_without_requests_are_counted():
 
 @pytest.mark.slow
 def test_the_cell_shows_free_space_and_pending_pods(shop):
-    texts = image_texts(cluster_image(shop.place().answer))
+    texts = image_texts(nodes_image(shop.place().answer))
     assert {"2.5 free", "6Gi free"} <= {*texts}
     assert "Pending: 1 pod" in " ".join(texts)
 
@@ -174,7 +174,7 @@ def test_names_stay_text(shop: Any) -> None:
     state = placed.state.copy()
     state.nodes = [replace(state.nodes[0], name=name), *state.nodes[1:]]
     state.unschedulable[0] = True
-    assert {f"{name}, cordoned"} <= {*image_texts(cluster_image(replace(placed, state=state)))}
+    assert {f"{name}, cordoned"} <= {*image_texts(nodes_image(replace(placed, state=state)))}
 
 
 @pytest.mark.slow
@@ -183,7 +183,7 @@ def test_after_a_loss_each_pod_is_drawn_once_and_moved_ones_are_marked(shop: Any
     lost, *others = contents_after(answer).nodes
     assert (lost.condition, lost.blocks) == (LOST, [])
     assert sorted(block.has_arrived for node in others for block in node.blocks) == [False, False, True, True]
-    assert {"n0, down", "moved here"} <= {*image_texts(failure_image(answer))}
+    assert {"n0, down", "moved here"} <= {*image_texts(nodes_image(answer))}
 
 
 @pytest.mark.slow

@@ -66,5 +66,4 @@ def advise(
         texts, instructions = build_patch_contents(result.planning.planned, out.path, result.request_patches)
         out.write(texts, list_inputs(case))
     show_answer(answer, view, reserved_lines=len(instructions))
-    for line in instructions:
-        echo(line, err=True)
+    echo(*instructions, err=True)

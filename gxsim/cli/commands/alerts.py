@@ -17,7 +17,7 @@ lazy from gxsim.commands.failures.alerts.alerts import alerts as simulate_alerts
 lazy from gxsim.commands.failures.alerts.report.rule_tests import junit_checks
 lazy from gxsim.commands.failures.alerts.report.screen import alerts_checks
 lazy from gxsim.commands.failures.alerts.result import Alerting
-lazy from gxsim.commands.failures.alerts.rule_tests import rule_tests
+lazy from gxsim.commands.failures.alerts.rule_tests import RuleTests, rule_tests
 lazy from gxsim.commands.report.render import render
 lazy from gxsim.report.text.junit import JUnitCase, junit_xml
 lazy from gxsim.util.atomic_write import check_output_file, write_file
@@ -60,6 +60,7 @@ def alerts(
     -n limits these failures to one namespace. Exits with 1 if an alert expectation or a --test check fails.
     """
 
+    result: RuleTests | Alerting
     if test:
         others: dict[str, object] = {"-f": filename, "--matrix": matrix, "--node-shape": loading.node_shapes}
         others |= {
@@ -68,41 +69,30 @@ def alerts(
             "--strict": loading.strict,
         }
         others |= {"--seed": seed is not None, "-n": view.namespace, **edits.options}
-        if given := [name for name, value in others.items() if value]:
-            raise typer.BadParameter(
-                f"{given[0]} has no effect with --test; test files name their own rules and series"
-            )
+        if option := next(filter(others.get, others), ""):
+            raise typer.BadParameter(f"{option} has no effect with --test; test files name their own rules and series")
         if not files:
             raise typer.BadParameter("--test requires at least one test file")
-        raise typer.Exit(_run_tests([*map(Path, files)], prometheus_version, junit, view))
-    scenario, *more = files or [""]
-    if more:
-        raise typer.BadParameter(f"expected one scenario; use -f {more[0]} for more input, or --test for test files")
-    case = load_scenario(scenario, filename, loading)
-    case = edits.made_to(case, view, loading)
-    matrix = matrix or case.document is None or not (scenario or case.scenario.faults)
-    answer = simulate_alerts(
-        case, matrix=matrix, seed=seed, namespace=view.namespace, prometheus_version=prometheus_version
-    )
-    raise typer.Exit(_show_alerts(answer, junit, view))
-
-
-def _show_alerts(answer: Alerting, junit: Path | None, view: View) -> int:
-    """Print *answer*, write the *junit* file if requested, and return the exit code."""
-    if junit is not None:
-        _write_junit(junit, alerts_checks(answer), answer.case.file_names)
-    show_answer(render(answer), view)
-    return 0 if answer.passed else 1
-
-
-def _run_tests(files: list[Path], prometheus_version: int | None, junit: Path | None, view: View) -> int:
-    """Run the promtool rule tests in *files*, report the results, and return the exit code."""
-    with step(SIMULATE, "rule tests"):
-        answer = rule_tests(files, prometheus_version=prometheus_version)
-    if junit is not None:
-        _write_junit(junit, junit_checks(answer), answer.inputs)
-    show_answer(render(answer), view)
-    return 0 if answer.passed else 1
+        with step(SIMULATE, "rule tests"):
+            result = rule_tests([*map(Path, files)], prometheus_version=prometheus_version)
+        if junit is not None:
+            _write_junit(junit, junit_checks(result), result.inputs)
+    else:
+        scenario, *more = files or [""]
+        if more:
+            raise typer.BadParameter(
+                f"expected one scenario; use -f {more[0]} for more input, or --test for test files"
+            )
+        case = load_scenario(scenario, filename, loading)
+        case = edits.made_to(case, view, loading)
+        matrix = matrix or case.document is None or not (scenario or case.scenario.faults)
+        result = simulate_alerts(
+            case, matrix=matrix, seed=seed, namespace=view.namespace, prometheus_version=prometheus_version
+        )
+        if junit is not None:
+            _write_junit(junit, alerts_checks(result), result.case.file_names)
+    show_answer(render(result), view)
+    raise typer.Exit(0 if result.passed else 1)
 
 
 def _write_junit(file: Path, checks: Sequence[JUnitCase], inputs: Iterable[str]) -> None:

@@ -68,6 +68,5 @@ def can_i(
     is_terse = view.quiet and not view.is_data
     show_answer(can_i_answer(answer, is_terse=is_terse), view)
     if is_terse or view.output == "csv":  # these formats have no place for caveats
-        for caveat in input_caveats(answer):
-            echo(caveat, err=True)
+        echo(*input_caveats(answer), err=True)
     raise typer.Exit(answer.exit_code)

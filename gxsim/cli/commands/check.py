@@ -79,5 +79,4 @@ def _write_files(checked: CheckResult, proposed: ProposedExceptions, out: Output
     if proposed.exceptions:
         steps = "Review it, remove .proposed from its name and add it with -f."
         echo(f"{steps} The verdict is then {STATUS_WORDS[proposed.verdict]}.", err=True)
-    for line in plan.instructions:
-        echo(line, err=True)
+    echo(*plan.instructions, err=True)

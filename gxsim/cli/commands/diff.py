@@ -1,7 +1,6 @@
 """``gxsim diff``: check whether a change is safe."""
 
 import gc
-from collections.abc import Sequence
 from pathlib import Path
 from typing import Annotated
 
@@ -26,7 +25,7 @@ lazy from gxsim.commands.changes.diff.diff import diff_sides
 lazy from gxsim.commands.changes.diff.report.screen import diff_answer, diff_comment
 lazy from gxsim.commands.changes.diff.report.unchanged import unchanged_answer
 lazy from gxsim.commands.changes.review.findings import check_fail_on
-lazy from gxsim.commands.changes.review.source.equal_documents import EqualDocuments, find_equal_documents
+lazy from gxsim.commands.changes.review.source.equal_documents import find_equal_documents
 lazy from gxsim.commands.changes.review.source.render_command import RenderCommand
 lazy from gxsim.commands.changes.review.source.sides import open_sides
 lazy from gxsim.commands.changes.review.suite.detection import is_suite
@@ -165,7 +164,9 @@ def diff(
                 changes=edits.changes(view.in_namespace),
             )
     if equal is not None:
-        _print_unchanged(equal, loading.node_shapes, fail_on, view)
+        check_fail_on(fail_on)  # Invalid options are rejected as in the full comparison.
+        build_nodes_from_shapes(loading.node_shapes)
+        show_answer(unchanged_answer(equal), view)
         return
     if after and review.has_assumed_nodes:
         raise typer.BadParameter("--by, --sort-by and --out need nodes; add a snapshot with -f, or --node-shape")
@@ -177,18 +178,10 @@ def diff(
         echo(*diff_comment(review, view.namespace).split("\n"))
     else:
         show_answer(answer, view, reserved_lines=len(written))
-    for line in written:
-        echo(line, err=True)
+    echo(*written, err=True)
     if markdown:
         append_to_file(markdown, f"{diff_comment(review, view.namespace)}\n".encode(errors="backslashreplace"))
     scoped = review.in_namespace(view.namespace)
     assert review.beginning is not None
     files.write(scoped.findings, None if base else review.beginning.file_names, command="diff", fail_on=fail_on)
     raise typer.Exit(scoped.exit_code)
-
-
-def _print_unchanged(equal: EqualDocuments, node_shapes: Sequence[str], fail_on: str, view: View) -> None:
-    """Say that the change has no effect. Raises ScenarioError for an invalid option, as the full comparison does."""
-    check_fail_on(fail_on)
-    build_nodes_from_shapes(node_shapes)
-    show_answer(unchanged_answer(equal), view)

@@ -57,7 +57,6 @@ def graph(
     if output in (Format.yaml, "model"):
         echo(*model_lines(answer))
     if output in (Format.yaml, "model", "dot", "svg"):
-        for line in input_gaps(answer.beginning, about=(ABOUT_SERVICES,)):
-            echo(line, err=True)
+        echo(*input_gaps(answer.beginning, about=(ABOUT_SERVICES,)), err=True)
         return
     show_answer(render(answer), view)

@@ -80,5 +80,4 @@ def ledger(
         )
     show_answer(render(answer, has_rates=bool(rate)), view)
     if view.output == Format.csv:  # CSV has latencies, but no place for a caveat
-        for caveat in latency_caveats(answer.result.ledgers):
-            echo(caveat, err=True)
+        echo(*latency_caveats(answer.result.ledgers), err=True)

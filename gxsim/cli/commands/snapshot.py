@@ -7,7 +7,7 @@ from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 
@@ -27,7 +27,6 @@ lazy from gxsim.commands.inputs.snapshot.snapshot_file import (
     write_names,
     write_stream,
 )
-lazy from gxsim.model.k8s.snapshot_header import SnapshotHeader
 lazy from gxsim.util.atomic_write import check_output_file
 lazy from gxsim.util.units import duration_s
 
@@ -83,19 +82,34 @@ def snapshot(
         raise typer.BadParameter("--names needs --anonymise")
     if keep_values and anonymise:
         raise typer.BadParameter("--keep-values and --anonymise cannot be combined")
-    connection = Connection(context=context, kubeconfig=kubeconfig, request_timeout_s=_parse_timeout(request_timeout))
+    timeout_s = _parse_timeout(request_timeout)
+    connection = Connection(context=context or "", kubeconfig=kubeconfig, request_timeout_s=timeout_s)
     file = file or ("cluster.json" if sys.stdout.isatty() else STDOUT)
     path = None if file == STDOUT else Path(file)
-    _check_outputs(path, names, filename or [])
+    inputs = filename or []
+    _check_outputs(path, names, inputs)
     try:
         if filename:
             objects, origin = read_exported_objects(filename, anonymise=anonymise)
         else:
             objects, origin = list_cluster(connection, namespace, partial(echo, err=True))
-        _save(objects, origin, filename or [], path, names=names, anonymise=anonymise, keep_values=keep_values)
+        known = read_names(names) if names else {}
+        built = build_snapshot(objects, origin, inputs, anonymise=anonymise, known_names=known, keep_values=keep_values)
+        if names:
+            write_names(built.replacements, names)
+        if path:
+            write_file(built.objects, built.header, path, private=not anonymise)
+        else:
+            with without_progress():
+                write_stream(built.objects, built.header, sys.stdout.fileno())
     except KeyboardInterrupt as interrupt:
         echo("Stopped; nothing was written.", err=True)
         raise typer.Exit(stopped_code(interrupt)) from None
+    origin, file = replace(origin, gaps=built.header.gaps), str(path or "")
+    answer = snapshot_answer(
+        built.objects, origin, file, redactions=built.redactions, anonymise=anonymise, keep_values=keep_values
+    )
+    show_summary(answer, err=True)
 
 
 def _parse_timeout(text: str) -> float:
@@ -113,35 +127,3 @@ def _check_outputs(path: Path | None, names: Path | None, inputs: list[Path]) ->
         check_name(path)
     for output in filter(None, (path, names)):
         check_output_file(output, inputs)
-
-
-def _save(
-    objects: list[Any],
-    origin: SnapshotHeader,
-    inputs: list[Path],
-    path: Path | None,
-    *,
-    names: Path | None,
-    anonymise: bool,
-    keep_values: bool,
-) -> None:
-    """Write the snapshot to *path*, or to standard output if it is None, and print a summary to standard error.
-
-    *inputs* are the files that the objects come from, if any. Credentials are redacted unless *keep_values* is set.
-    With *anonymise*, the mapping file *names* is read and updated.
-    """
-    known = read_names(names) if names else {}
-    built = build_snapshot(objects, origin, inputs, anonymise=anonymise, known_names=known, keep_values=keep_values)
-    objects, header = built.objects, built.header
-    if names:
-        write_names(built.replacements, names)
-    if path:
-        write_file(objects, header, path, private=not anonymise)
-    else:
-        with without_progress():
-            write_stream(objects, header, sys.stdout.fileno())
-    origin, file = replace(origin, gaps=header.gaps), str(path or "")
-    answer = snapshot_answer(
-        objects, origin, file, redactions=built.redactions, anonymise=anonymise, keep_values=keep_values
-    )
-    show_summary(answer, err=True)

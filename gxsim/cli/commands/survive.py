@@ -24,7 +24,6 @@ from gxsim.util.output_record import EXCEPTIONS, FIX_FILES, PAGE, PLAN, REPORT_F
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.shell_command import command_words
 from gxsim.util.units import counted
-lazy from gxsim.analysis.fixes.advice.whole_plan import WholePlan
 lazy from gxsim.analysis.inputs.case import resolve_case
 lazy from gxsim.cli.common.answers import preview_findings, show_answer
 lazy from gxsim.commands.failures.survive.report.drift import drift_caveats
@@ -113,10 +112,8 @@ def survive(
         score = False
 
     def load(*names: str) -> Case:
-        files = [*map(Path, names), *(filename or ())]
-        case = resolve_case(
-            files, loading, missing_nodes=MissingNodes.REJECT if needs_nodes else MissingNodes.PLACEHOLDERS
-        )
+        missing_nodes = MissingNodes.REJECT if needs_nodes else MissingNodes.PLACEHOLDERS
+        case = resolve_case([*map(Path, names), *(filename or ())], loading, missing_nodes=missing_nodes)
         case = edits.made_to(case, view, loading)
         return with_confirmed_replicas(case, confirm_replica, view.namespace)
 
@@ -143,17 +140,14 @@ def survive(
     with step(SIMULATE, "failures"):
         result = simulate(case, brief=is_brief, with_plan=has_plan)
     preview_findings(result, view)
-    namespace = "" if "-n" in view.input_options else view.namespace
-    options = command_words(
-        [],
-        {
-            "--for": [] if result.duration_s is None else [duration],
-            "-n": [namespace],
-            "--confirm-replica": confirm_replica,
-            "--suite": suite,
-            "--max-downtime": [max_downtime],
-        },
-    )[1:]
+    given: dict[str, Sequence[object] | None] = {
+        "--for": [] if result.duration_s is None else [duration],
+        "-n": [] if "-n" in view.input_options else [view.namespace],
+        "--confirm-replica": confirm_replica,
+        "--suite": suite,
+        "--max-downtime": [max_downtime],
+    }
+    options = command_words([], given)[1:]
     if badge:
         write_file(badge, [badge_svg(result.score).encode()])
     written, whole = None, None
@@ -162,42 +156,25 @@ def survive(
         written = write_plan(result, most=max_losses)
     elif advise and result.planning and view.shows_fixes:
         whole = compare_plan(result, most=max_losses)
-    _show_cluster(result, view, options=options, out=out.path if out else None, whole=whole, written=written)
-    if out:
-        _write_report(result, written, out, case)
-        if written and not _shows_instructions(view):
-            for sentence in (
-                *source_instructions(written.change, out.path),
-                *exception_instructions(written, out.path),
-            ):
-                echo(sentence, err=True)
-    raise typer.Exit(int(result.fails_on(fail_on)))
-
-
-def _show_cluster(
-    result: Survival,
-    view: View,
-    *,
-    options: Sequence[str],
-    out: Path | None,
-    whole: WholePlan | None,
-    written: WrittenPlan | None,
-) -> None:
-    """Print the report on one cluster. With quiet or machine-readable output, warnings go to standard error."""
     answer = survive_answer(result, options=options, with_fixes=view.shows_fixes)
-    drift = [*drift_caveats(result.drift)]
+    shows_instructions = view.is_terminal and not view.quiet  # Otherwise standard error says how to use the plan.
     if written and out:
-        answer = with_written_plan(answer, written, options, out)
-        if _shows_instructions(view):
-            answer = with_instructions(answer, written, out)
+        answer = with_written_plan(answer, written, options, out.path)
+        if shows_instructions:
+            answer = with_instructions(answer, written, out.path)
     elif whole and result.plan:
         answer = with_plan_summary(answer, result.plan, whole, options)
+    drift = [*drift_caveats(result.drift)]
     if written or whole:
         answer = replace(answer, foot=Foot(assumed=drift) + answer.foot)
     show_answer(answer, view, reserved_lines=1 if out else 0)
     if view.is_data or view.quiet:  # otherwise the report has them
-        for warning in (*drift, *result.warnings):
-            echo(f"warning: {warning}", err=True)
+        echo(*(f"warning: {warning}" for warning in (*drift, *result.warnings)), err=True)
+    if out:
+        _write_report(result, written, out, case)
+        if written and not shows_instructions:
+            echo(*source_instructions(written.change, out.path), *exception_instructions(written, out.path), err=True)
+    raise typer.Exit(int(result.fails_on(fail_on)))
 
 
 def _write_report(result: Survival, written: WrittenPlan | None, out: OutputFolder, case: Case) -> None:
@@ -205,11 +182,6 @@ def _write_report(result: Survival, written: WrittenPlan | None, out: OutputFold
     out.write(texts, list_inputs(case))
     named = [str(out.path / name) for name in (PAGE, PLAN) if name in texts]
     echo(f"Written: {', '.join(named)} and {counted(len(texts) - len(named), 'other file')}", err=True)
-
-
-def _shows_instructions(view: View) -> bool:
-    """Return True if the answer itself says how to use a written plan. Otherwise standard error does."""
-    return not (view.quiet or view.is_data or view.table or view.output == Format.markdown)
 
 
 def _show_fleet(

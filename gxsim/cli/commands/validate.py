@@ -31,11 +31,7 @@ def validate(
         Path | None, typer.Option("--scheduler-config", metavar="FILE", help=SCHEDULER_HELP)
     ] = None,
     drained: Annotated[
-        str,
-        typer.Option(
-            metavar="NODE",
-            help="A node that was drained and uncordoned between the snapshots.",
-        ),
+        str, typer.Option(metavar="NODE", help="A node that was drained and uncordoned between the snapshots.")
     ] = "",
     *,
     view: View,
@@ -48,23 +44,12 @@ def validate(
     is_recorded = any(path.is_dir() for path in paths) and has_recordings(paths)  # a folder may hold both kinds
     with shared_load_cache():  # both calls read the files
         if not is_recorded and are_snapshots(paths):
-            _compare(paths, scheduler_config, drained, view)
-            return
+            with step(SIMULATE, "the change"):
+                comparison = compare(paths[0], paths[1], scheduler=scheduler_config, drained=drained)
+            show_answer(render(comparison), view)
+            raise typer.Exit(0 if comparison.good else 1)
     if scheduler_config or drained:
         raise typer.BadParameter("--scheduler-config and --drained require two snapshots")
-    _replay(paths, view)
-
-
-def _compare(paths: list[Path], scheduler: Path | None, drained: str, view: View) -> None:
-    """Compare the prediction from the first snapshot with the second, print the report, and exit with 0 or 1."""
-    with step(SIMULATE, "the change"):
-        comparison = compare(paths[0], paths[1], scheduler=scheduler, drained=drained)
-    show_answer(render(comparison), view)
-    raise typer.Exit(0 if comparison.good else 1)
-
-
-def _replay(paths: list[Path], view: View) -> None:
-    """Check gxsim against the recordings in *paths*, print the report, and exit with 0 or 1. Raises ScenarioError."""
     with step(SIMULATE, "recordings"):
         agreement = replay(paths)
     if not agreement.families:

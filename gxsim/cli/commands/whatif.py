@@ -54,6 +54,5 @@ def whatif(
     answer, snapshot = AfterOptions(by, sort_by, out).apply(answer, result, view)
     written = write_changed_cluster(result, result.final_state.case, snapshot, out) if out else []
     show_answer(answer, view, reserved_lines=len(written))
-    for line in written:
-        echo(line, err=True)
+    echo(*written, err=True)
     raise typer.Exit(1 if result.fails_on(fail_on, view.namespace) else 0)

@@ -148,8 +148,7 @@ def _warn_about_input(answer: Answer, *, shows_headline: bool = False) -> None:
         is_in_headline = shows_headline and leads_with_uncounted(answer.verdict, answer.beginning.gaps)
         if list_uncounted(answer.beginning.gaps) and not is_in_headline:
             gaps.insert(0, describe_uncounted(answer.beginning.gaps))
-        for caveat in dict.fromkeys((*gaps, *note_caveats(answer.beginning.notes))):
-            echo(caveat, err=True)
+        echo(*dict.fromkeys((*gaps, *note_caveats(answer.beginning.notes))), err=True)
 
 
 def _show_data(answer: Answer, view: View, row_filter: NamespaceFilter | None) -> None:

@@ -37,5 +37,4 @@ def show_capacity(
     out.write(texts, list_inputs(case))  # before printing, which a closed pipe may cut short
     show_answer(answer, view, reserved_lines=1 + len(instructions))
     echo(location, err=not view.is_terminal)
-    for line in instructions:
-        echo(line, err=True)
+    echo(*instructions, err=True)

@@ -11,7 +11,7 @@ from pathlib import Path
 from typer import Typer
 from typer.main import get_command
 
-from gxsim.util.shell_command import mask_command_line
+from gxsim.util.shell_command import command_words, mask_command_line
 from gxsim.version import VERSION
 
 WORKER_FRAME = re.compile(r'File "[^"]*?(gxsim/[^"]*)", line (\d+), in (\S+)')
@@ -75,15 +75,10 @@ def _advice(arguments: Sequence[str], build_app: Callable[[], Typer]) -> str:
         return NO_ADVICE
     names = ["shared.json"] if len(clusters) == 1 else [f"shared-{n}.json" for n in range(1, len(clusters) + 1)]
     commands = [
-        shlex.join(["gxsim", "snapshot", name, "--anonymise", "--names", "names.json", *_options(files)])
+        shlex.join(command_words(["snapshot", name, "--anonymise", "--names", "names.json"], {"-f": files}))
         for name, files in zip(names, clusters, strict=True)
     ]
     return ADVICE.format(commands="\n  ".join(commands), shared=" and ".join(names))
-
-
-def _options(files: Sequence[str]) -> Iterator[str]:
-    for file in files:
-        yield from ("-f", file)
 
 
 def _clusters(arguments: Sequence[str], build_app: Callable[[], Typer]) -> list[list[str]]:

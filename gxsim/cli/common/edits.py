@@ -1,14 +1,13 @@
 """The options that change the cluster before a command analyses it."""
 
 from collections.abc import Callable
-from functools import wraps
 from inspect import Parameter
 from pathlib import Path
 from typing import Annotated, Any, NamedTuple
 
 import typer
 
-from gxsim.cli.common.view import Command, View, parameters_of, set_parameters, with_options
+from gxsim.cli.common.view import Command, View, parameters_of, with_options, wrapping
 from gxsim.loader.load_options import LoadOptions
 from gxsim.loader.render.options import MODEL_PREFIX, use_render_options
 from gxsim.util.shell_command import check_not_masked
@@ -96,7 +95,7 @@ def with_model_fields(command: Command) -> Command:
     Other assignments go to *command*.
     """
 
-    @wraps(command)
+    @wrapping(command)
     def run(**arguments: Any) -> None:
         assignments = arguments.pop("set") or []
         for text in assignments:
@@ -108,5 +107,4 @@ def with_model_fields(command: Command) -> Command:
         with use_render_options(model_fields=[*model_fields, *planned]):
             command(**arguments, set=[text for text in assignments if text not in model_fields])
 
-    set_parameters(run, list(parameters_of(command).values()))
     return run

@@ -1,19 +1,19 @@
 """``--live``, ``--context`` and ``--kubeconfig``: read a live cluster wherever a command takes ``-f``."""
 
-from functools import partial, wraps
+from functools import partial
 from pathlib import Path
 from typing import Annotated, Any
 
 import typer
 
 from gxsim.cli.common.output import echo
-from gxsim.cli.common.view import Command, option, parameters_of, set_parameters
+from gxsim.cli.common.view import Command, option, parameters_of, wrapping
 from gxsim.errors import ScenarioError
 from gxsim.util.memory_files import mounted
 lazy from gxsim.commands.inputs.snapshot.kubectl import Connection
 lazy from gxsim.commands.inputs.snapshot.live import live_snapshot
 
-Context = Annotated[str, typer.Option(metavar="NAME", help="Read the cluster of this kubeconfig context.")]
+Context = Annotated[str | None, typer.Option(metavar="NAME", help="Read the cluster of this kubeconfig context.")]
 Kubeconfig = Annotated[
     Path | None, typer.Option(metavar="FILE", exists=True, dir_okay=False, help="Read a cluster of this kubeconfig.")
 ]
@@ -33,23 +33,17 @@ def with_live_cluster(command: Command) -> Command:
     files = parameters["filename"]
     needs_input = files.default is files.empty or any(name in parameters for name in INPUT_ARGUMENTS)
 
-    @wraps(command)
-    def run(*, live: bool, context: str | None, kubeconfig: Path | None, **arguments: Any) -> None:
+    @wrapping(command, files.replace(default=None), option("live", bool, False, "", LIVE_HELP))
+    def run(*, context: Context = None, kubeconfig: Kubeconfig = None, **arguments: Any) -> None:
         if context == "":
             raise typer.BadParameter("--context is empty; check for an unset shell variable")
-        if live or context or kubeconfig:
+        if arguments.pop("live") or context or kubeconfig:
             _run_live(command, arguments, context or "", kubeconfig)
         elif needs_input and not any(arguments.get(name) for name in ("filename", *INPUT_ARGUMENTS)):
             raise _no_input_error(takes_scenario="scenario" in arguments)
         else:
             command(**arguments)
 
-    added = [
-        option("live", bool, False, "", LIVE_HELP),
-        files.replace(name="context", default=None, annotation=Context),
-        files.replace(name="kubeconfig", default=None, annotation=Kubeconfig),
-    ]
-    set_parameters(run, [*(parameters | {"filename": files.replace(default=None)}).values(), *added])
     return run
 
 

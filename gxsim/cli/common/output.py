@@ -45,9 +45,9 @@ def stopped_code(interrupt: KeyboardInterrupt) -> int:
 
 def echo(*lines: str, err: bool = False) -> None:
     """Print *lines* with control characters escaped, to standard error if *err* is set."""
-    text = "\n".join(map(printable_line, lines))
-    with without_progress():
-        typer.echo(text, err=err)
+    if lines:
+        with without_progress():
+            typer.echo("\n".join(map(printable_line, lines)), err=err)
 
 
 def echo_text(text: str) -> None:

@@ -1,14 +1,13 @@
 """``--out`` and the options that name an output file. Both are checked before a command loads or simulates."""
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from functools import wraps
 from pathlib import Path
 from typing import Annotated, Any
 
 import typer
 
 from gxsim.cli.common.edits import Edits
-from gxsim.cli.common.view import Command, parameters_of, set_parameters
+from gxsim.cli.common.view import Command, wrapping
 from gxsim.loader.load_options import LoadOptions
 from gxsim.loader.render.options import current_render_options, is_excluded
 from gxsim.util.atomic_write import check_output_file
@@ -30,20 +29,17 @@ def with_output_folder(help_text: str, names: Sequence[str] = ()) -> Callable[[C
 
     The command receives an OutputFolder in which writing the files *names* loses nothing, or else None.
     """
-    annotation = Annotated[Path | None, typer.Option("--out", metavar="FOLDER", help=help_text)]
+    declaration = typer.Option("--out", metavar="FOLDER", help=help_text)
 
     def decorate(command: Command) -> Command:
-        @wraps(command)
-        def run(*, out: Path | None, **arguments: Any) -> None:
+        @wrapping(command)
+        def run(*, out: Annotated[Path | None, declaration] = None, **arguments: Any) -> None:
             folder = None
             if out is not None:
                 folder = OutputFolder(out, tuple(_list_named_inputs(arguments)))
                 folder.check(names)
             command(**arguments, out=folder)
 
-        parameters = parameters_of(command)
-        parameters["out"] = parameters["out"].replace(annotation=annotation)
-        set_parameters(run, list(parameters.values()))
         return run
 
     return decorate
@@ -52,14 +48,13 @@ def with_output_folder(help_text: str, names: Sequence[str] = ()) -> Callable[[C
 def with_checked_output_files(command: Command) -> Command:
     """Make *command* reject an output file that cannot be written or is input."""
 
-    @wraps(command)
+    @wrapping(command)
     def run(**arguments: Any) -> None:
         for file in filter(None, map(arguments.get, OUTPUT_FILES)):
             inputs = list(_list_named_inputs(arguments))
             check_output_file(file, [*inputs, file] if _is_read_with(file, inputs) else inputs)
         command(**arguments)
 
-    set_parameters(run, list(parameters_of(command).values()))
     return run
 
 

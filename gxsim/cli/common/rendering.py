@@ -1,18 +1,16 @@
 """The options that say which files are read, and how charts and GitOps repositories are rendered."""
 
-import inspect
 import shlex
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
-from functools import wraps
 from pathlib import Path
 from typing import Annotated, Any
 
 import typer
 
 from gxsim.cli.common.output import echo
-from gxsim.cli.common.view import Command, parameters_of, set_parameters
+from gxsim.cli.common.view import Command, parameters_of, wrapping
 from gxsim.errors import ScenarioError
 from gxsim.loader.render.options import use_render_options
 from gxsim.loader.render.path_patterns import exclusions_for
@@ -48,31 +46,27 @@ def with_rendering(command: Command) -> Command:
     parameters = parameters_of(command)
     added = {name: option for name, option in parameters_of(_declarations).items() if name not in parameters}
 
-    @wraps(command)
+    @wrapping(command, *added.values())
     def run(**arguments: Any) -> None:
         given = {name: arguments.pop(name) for name in added}
         given["releases"] = given.pop("release", None)
         with use_render_options(**{name: value for name, value in given.items() if value}), _suggest_fetching():
             command(**arguments)
 
-    set_parameters(run, [*parameters.values(), *added.values()])
     return run
 
 
 def with_exclusions(command: Command) -> Command:
     """Add ``--exclude``, unless *command* declares it. It applies to all folders and archives it reads."""
-    parameters = parameters_of(command)
-    if "exclude" in parameters:
+    if "exclude" in parameters_of(command):
         return command
 
-    @wraps(command)
-    def run(*, exclude: list[str] | None, **arguments: Any) -> None:
+    @wrapping(command)
+    def run(*, exclude: Exclude = None, **arguments: Any) -> None:
         paths = [path for value in arguments.values() for path in (value if isinstance(value, list) else [value])]
         with use_render_options(excluded=exclusions_for(exclude or (), paths)):
             command(**arguments)
 
-    added = inspect.Parameter("exclude", inspect.Parameter.KEYWORD_ONLY, default=None, annotation=Exclude)
-    set_parameters(run, [*parameters.values(), added])
     return run
 
 

@@ -133,16 +133,30 @@ def with_options(
 ) -> Command:
     """Add *options* to *command*. Their values go to *make*, and its result to the command's keyword *name*."""
 
-    @wraps(command)
+    @wrapping(command, *options, without=name)
     def run(**arguments: Any) -> None:
         arguments[name] = make(**{parameter.name: arguments.pop(parameter.name) for parameter in options})
         if name == "edits" and "view" in arguments:
             arguments["view"] = arguments["view"].with_changes(arguments["edits"].options)
         command(**arguments)
 
-    kept = [parameter for parameter in parameters_of(command).values() if parameter.name != name]
-    set_parameters(run, [*kept, *options])
     return run
+
+
+def wrapping(command: Command, *options: inspect.Parameter, without: str = "") -> Callable[[Command], Command]:
+    """Return a decorator for a wrapper of *command*, which then has its help and its parameters, *without* one.
+
+    The *options* and the wrapper's own keywords are added, or replace the parameters of their names.
+    """
+
+    def decorate(run: Command) -> Command:
+        keywords = [entry for entry in inspect.signature(run).parameters.values() if entry.kind is entry.KEYWORD_ONLY]
+        parameters = parameters_of(command) | {entry.name: entry for entry in (*options, *keywords)}
+        parameters.pop(without, None)
+        set_parameters(wraps(command)(run), list(parameters.values()))
+        return run
+
+    return decorate
 
 
 def parameters_of(command: Callable[..., object]) -> dict[str, inspect.Parameter]:

@@ -1,11 +1,10 @@
 """The options that say where simulations run."""
 
-from functools import wraps
 from typing import Annotated, Any
 
 import typer
 
-from gxsim.cli.common.view import Command, parameters_of, set_parameters
+from gxsim.cli.common.view import Command, wrapping
 lazy from gxsim.analysis.base.runs.parallel import use_workers
 
 COMMANDS_WITH_WORKERS = (
@@ -15,17 +14,12 @@ WorkerCount = Annotated[int, typer.Option(min=0, help="Most worker processes to 
 DaskAddress = Annotated[str, typer.Option(metavar="tcp://HOST:PORT", help="Run on the Dask cluster of this scheduler.")]
 
 
-def _declarations(jobs: WorkerCount = 0, dask: DaskAddress = "") -> None:
-    """Declare the options."""
-
-
 def with_workers(command: Command) -> Command:
     """Add ``--jobs`` and ``--dask``, which apply to all that *command* simulates."""
 
-    @wraps(command)
-    def run(*, jobs: int, dask: str, **arguments: Any) -> None:
+    @wrapping(command)
+    def run(*, jobs: WorkerCount = 0, dask: DaskAddress = "", **arguments: Any) -> None:
         with use_workers(jobs, dask):
             command(**arguments)
 
-    set_parameters(run, [*parameters_of(command).values(), *parameters_of(_declarations).values()])
     return run
