@@ -193,11 +193,8 @@ FULL_HELP_OPTION = "--help-all"
 METAVARS = {
     "DURATION": "--for --horizon --timeout".split(),
     "LEVEL": ["--fail-on"],
-    "FILE": (
-        "--baseline --badge --claims --code-quality --history --junit --markdown --plot --sarif --suite --values"
-    ).split(),
+    "FILE": ["--plot", "--junit"],
     "FIX=TARGET": ["--with"],
-    "FOLDER": ["--out"],
     "FORMAT": ["--output"],
     "N": "--jobs --max-losses --paths --runs --seed".split(),
     "NAME": ["--namespace", "--table"],

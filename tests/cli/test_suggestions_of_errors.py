@@ -3,7 +3,9 @@
 import pytest
 
 import gxsim
-from gxsim.cli.common.loading import load_scenario
+from gxsim.cli.common.cluster_input import ClusterInput
+from gxsim.cli.common.edits import Edits
+from gxsim.cli.common.view import View
 from gxsim.errors import ScenarioError
 from gxsim.loader.load_options import LoadOptions
 from gxsim.loader.scenario.inputs import resolve_input_path
@@ -32,5 +34,5 @@ def test_documentation_is_not_suggested_as_input(tmp_path, sibling, is_suggested
 def test_a_bundled_scenario_is_not_suggested_for_another_cluster(tmp_path, scenario, file, is_advised):
     b.write_yaml(tmp_path / "own.yaml", [b.live(b.node("a")), *b.running(b.deployment("shop/web", 1), "a")])
     with pytest.raises(ScenarioError) as error:
-        load_scenario(scenario, [tmp_path / file], LoadOptions())
+        ClusterInput(LoadOptions(), Edits({}), View()).load_scenario(scenario, [tmp_path / file])
     assert hasattr(error.value, "__notes__") == is_advised

@@ -4,16 +4,13 @@ from typing import Annotated
 
 import typer
 
-from gxsim.cli.common.edits import Edits, with_edits
-from gxsim.cli.common.loading import with_loading
+from gxsim.cli.common.cluster_input import ClusterInput, with_cluster_input
 from gxsim.cli.common.output import Files, Usage, echo
 from gxsim.cli.common.output_paths import with_output_folder
-from gxsim.cli.common.view import View, with_view
-from gxsim.loader.load_options import LoadOptions
+from gxsim.cli.common.view import View
 from gxsim.util.output_folder import OutputFolder
 from gxsim.util.output_record import FIX_FILES
 from gxsim.util.sentences import Option
-lazy from gxsim.analysis.inputs.case import resolve_case
 lazy from gxsim.cli.common.answers import previewing_findings, show_answer
 lazy from gxsim.commands.changes.advise.advise import advise as rank_changes
 lazy from gxsim.commands.changes.advise.report import advise_answer
@@ -23,9 +20,7 @@ lazy from gxsim.report.page.files import list_inputs
 OUT_HELP = "Write the fixes to FOLDER: all as plan.yaml, and the safe ones as patches and changes of their source."
 
 
-@with_loading()
-@with_view()
-@with_edits
+@with_cluster_input()
 @with_output_folder(OUT_HELP, FIX_FILES)
 def advise(
     filename: Files,
@@ -42,8 +37,7 @@ def advise(
     tries: Annotated[int, typer.Option(min=0, help="Maximum changes to try per goal (0: automatic).")] = 0,
     out: OutputFolder | None = None,
     *,
-    loading: LoadOptions,
-    edits: Edits,
+    inputs: ClusterInput,
     view: View,
 ) -> None:
     """Make one plan against outages, blocked drains, overloads, full disks and cost.
@@ -53,8 +47,7 @@ def advise(
 
     Never exits with 1.
     """
-    case = resolve_case(filename, loading)
-    case = edits.made_to(case, view, loading)
+    case = inputs.load(filename)
     with previewing_findings(view):
         result = rank_changes(case, shape or (), usage=usage, namespace=view.namespace, most=most, tries=tries)
     given = {"--most": most, "--tries": tries, "-n": "" if "-n" in view.input_options else view.namespace}

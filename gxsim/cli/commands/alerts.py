@@ -6,11 +6,9 @@ lazy from collections.abc import Iterable, Sequence
 
 import typer
 
-from gxsim.cli.common.edits import Edits, with_edits
-from gxsim.cli.common.loading import load_scenario, with_loading
+from gxsim.cli.common.cluster_input import ClusterInput, with_cluster_input
 from gxsim.cli.common.output import MoreFiles
-from gxsim.cli.common.view import View, with_view
-from gxsim.loader.load_options import LoadOptions
+from gxsim.cli.common.view import View
 from gxsim.util.progress import SIMULATE, step
 lazy from gxsim.cli.common.answers import show_answer
 lazy from gxsim.commands.failures.alerts.alerts import alerts as simulate_alerts
@@ -23,9 +21,7 @@ lazy from gxsim.report.text.junit import JUnitCase, junit_xml
 lazy from gxsim.util.atomic_write import check_output_file, write_file
 
 
-@with_loading(without=["scheduler"])
-@with_view()
-@with_edits
+@with_cluster_input(without=["scheduler"])
 def alerts(
     files: Annotated[
         list[str] | None,
@@ -50,8 +46,7 @@ def alerts(
     junit: Annotated[Path | None, typer.Option(help="Write expectations or checks as JUnit XML.")] = None,
     seed: Annotated[int | None, typer.Option(min=0, help="Random seed; overrides that of the Scenario.")] = None,
     *,
-    loading: LoadOptions,
-    edits: Edits,
+    inputs: ClusterInput,
     view: View,
 ) -> None:
     """Check which failures fire an alert and who is notified.
@@ -62,13 +57,13 @@ def alerts(
 
     result: RuleTests | Alerting
     if test:
-        others: dict[str, object] = {"-f": filename, "--matrix": matrix, "--node-shape": loading.node_shapes}
+        others: dict[str, object] = {"-f": filename, "--matrix": matrix, "--node-shape": inputs.loading.node_shapes}
         others |= {
-            "--set-var": loading.variables,
-            "--no-autoscaling": not loading.autoscaling,
-            "--strict": loading.strict,
+            "--set-var": inputs.loading.variables,
+            "--no-autoscaling": not inputs.loading.autoscaling,
+            "--strict": inputs.loading.strict,
         }
-        others |= {"--seed": seed is not None, "-n": view.namespace, **edits.options}
+        others |= {"--seed": seed is not None, "-n": view.namespace, **inputs.edits.options}
         if option := next(filter(others.get, others), ""):
             raise typer.BadParameter(f"{option} has no effect with --test; test files name their own rules and series")
         if not files:
@@ -83,8 +78,7 @@ def alerts(
             raise typer.BadParameter(
                 f"expected one scenario; use -f {more[0]} for more input, or --test for test files"
             )
-        case = load_scenario(scenario, filename, loading)
-        case = edits.made_to(case, view, loading)
+        case = inputs.load_scenario(scenario, filename)
         matrix = matrix or case.document is None or not (scenario or case.scenario.faults)
         result = simulate_alerts(
             case, matrix=matrix, seed=seed, namespace=view.namespace, prometheus_version=prometheus_version

@@ -5,12 +5,10 @@ from typing import Annotated
 
 import typer
 
-from gxsim.cli.common.edits import Edits, with_edits
-from gxsim.cli.common.loading import with_loading
+from gxsim.cli.common.cluster_input import ClusterInput, with_cluster_input
 from gxsim.cli.common.output import MoreFiles, echo
 from gxsim.cli.common.output_paths import with_output_folder
-from gxsim.cli.common.view import View, with_view
-from gxsim.loader.load_options import LoadOptions
+from gxsim.cli.common.view import View
 from gxsim.util.output_folder import OutputFolder
 from gxsim.util.output_record import REPORT_FILES
 from gxsim.util.sentences import Option
@@ -21,9 +19,7 @@ lazy from gxsim.commands.studies.audit.report.page import audit_files
 lazy from gxsim.report.page.files import list_inputs, summary
 
 
-@with_loading(without=["scheduler", "autoscaling"])
-@with_view(has_namespaces=False)
-@with_edits
+@with_cluster_input(without=["scheduler", "autoscaling"], has_namespaces=False)
 @with_output_folder("Write an HTML report and the tables.", REPORT_FILES)
 def audit(
     path: Annotated[
@@ -51,8 +47,7 @@ def audit(
     ] = "contradicted",
     out: OutputFolder | None = None,
     *,
-    loading: LoadOptions,
-    edits: Edits,
+    inputs: ClusterInput,
     view: View,
 ) -> None:
     """Check the statements of your documentation against the cluster.
@@ -64,7 +59,7 @@ def audit(
     if not (paths or claims):
         raise typer.BadParameter("give a Claims file, a folder with a claims.yaml, or the bundled example gx")
     result = run_audit(
-        paths, loading, edits.given, claims=claims, record=record or (), only=only or (), fail_on=fail_on
+        paths, inputs.loading, inputs.edits.given, claims=claims, record=record or (), only=only or (), fail_on=fail_on
     )
     arguments: list[str | Option] = [str(path)] if path else []
     arguments += [Option("--claims", str(claims))] if claims else []

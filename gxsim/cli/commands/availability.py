@@ -5,16 +5,13 @@ from typing import Annotated
 
 import typer
 
-from gxsim.cli.common.edits import Edits, with_edits
-from gxsim.cli.common.loading import with_loading
+from gxsim.cli.common.cluster_input import ClusterInput, with_cluster_input
 from gxsim.cli.common.output import Files, echo, echo_text
 from gxsim.cli.common.output_paths import with_output_folder
-from gxsim.cli.common.view import View, with_view
+from gxsim.cli.common.view import View
 from gxsim.errors import ScenarioError
-from gxsim.loader.load_options import LoadOptions
 from gxsim.util.output_folder import OutputFolder
 from gxsim.util.output_record import CUT_SETS, REPORT_FILES
-lazy from gxsim.analysis.inputs.case import resolve_case
 lazy from gxsim.cli.common.answers import show_answer
 lazy from gxsim.commands.failures.availability.availability import estimate_availability
 lazy from gxsim.commands.failures.availability.replay import scenario_for_cut_set
@@ -25,9 +22,7 @@ lazy from gxsim.report.page.files import list_inputs, summary
 OUT_HELP = "Write an HTML report, the tables, and Scenarios for the top causes."
 
 
-@with_loading()
-@with_view()
-@with_edits
+@with_cluster_input()
 @with_output_folder(OUT_HELP, (*REPORT_FILES, CUT_SETS))
 def availability(
     filename: Files,
@@ -41,8 +36,7 @@ def availability(
         typer.Option(metavar="FAILURE", help="Print the Scenario for one cut set, such as 'node a + node b'."),
     ] = None,
     *,
-    loading: LoadOptions,
-    edits: Edits,
+    inputs: ClusterInput,
     view: View,
 ) -> None:
     """Estimate the yearly downtime of each Service, and rank its causes.
@@ -53,13 +47,11 @@ def availability(
     if scenario_of is not None:
         if out is not None:
             raise ScenarioError("--scenario-of", "cannot be combined with --out; redirect the output to a file instead")
-        case = resolve_case(filename, loading)
-        case = edits.made_to(case, view, loading)
+        case = inputs.load(filename)
         echo_text(scenario_text(scenario_for_cut_set(case, scenario_of), case, Path()))
         return
-    changes = edits.changes(view.in_namespace)
     result = estimate_availability(
-        filename, loading, changes, seed=seed, all_cut_sets=all_cut_sets, namespace=view.namespace
+        filename, inputs.loading, inputs.changes, seed=seed, all_cut_sets=all_cut_sets, namespace=view.namespace
     )
     if out is None:
         show_answer(render(result), view)

@@ -4,20 +4,15 @@ from typing import Annotated
 
 import typer
 
-from gxsim.cli.common.edits import Edits, with_edits
-from gxsim.cli.common.loading import with_loading
+from gxsim.cli.common.cluster_input import ClusterInput, with_cluster_input
 from gxsim.cli.common.output import Files, echo
-from gxsim.cli.common.view import View, with_view
-from gxsim.loader.load_options import LoadOptions
-lazy from gxsim.analysis.inputs.case import resolve_case
+from gxsim.cli.common.view import View
 lazy from gxsim.cli.common.answers import show_answer
 lazy from gxsim.commands.traffic.can_i.can_i import can_i as ask
 lazy from gxsim.commands.traffic.can_i.report import can_i_answer, input_caveats
 
 
-@with_loading(without=["scheduler", "autoscaling"])
-@with_view(has_namespaces=False)
-@with_edits
+@with_cluster_input(without=["scheduler", "autoscaling"], has_namespaces=False)
 def can_i(
     verb: Annotated[str, typer.Argument(help="get, list, create, delete, …, or '*'.", show_default=False)] = "",
     resource: Annotated[
@@ -39,8 +34,7 @@ def can_i(
     ] = False,
     subresource: Annotated[str | None, typer.Option(help="Subresource, such as log, exec or scale.")] = None,
     list_permissions: Annotated[bool, typer.Option("--list", help="List all permissions of the --as subject.")] = False,
-    loading: LoadOptions,
-    edits: Edits,
+    inputs: ClusterInput,
     view: View,
 ) -> None:
     """Check RBAC permissions, or list who has one.
@@ -54,9 +48,9 @@ def can_i(
         raise typer.BadParameter("--list requires --as or --as-group, and takes no verb or resource")
     if not list_permissions and not resource:
         raise typer.BadParameter("name a verb and a resource, such as: get secrets; or use --list --as ACCOUNT")
-    case = resolve_case(filename, loading, allow_unrendered=True, rolls_out=bool(edits.flags))
+    inputs = inputs._replace(view=view._replace(namespace=namespace))
     answer = ask(
-        edits.made_to(case, view._replace(namespace=namespace), loading),
+        inputs.load(filename, allow_unrendered=True, rolls_out=bool(inputs.edits.flags)),
         verb,
         resource,
         as_user=as_user,

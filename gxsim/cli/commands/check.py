@@ -4,14 +4,12 @@ from functools import partial
 
 import typer
 
-from gxsim.cli.common.edits import Edits, with_edits
+from gxsim.cli.common.cluster_input import ClusterInput, with_cluster_input
 from gxsim.cli.common.finding_files import AllowUnrendered, CodeQuality, FindingFiles, Junit, Sarif
-from gxsim.cli.common.loading import with_loading
 from gxsim.cli.common.output import FailOn, Files, echo
 from gxsim.cli.common.output_paths import with_output_folder
 from gxsim.cli.common.targets import MaxDowntime, Suites
-from gxsim.cli.common.view import View, with_view
-from gxsim.loader.load_options import LoadOptions
+from gxsim.cli.common.view import View
 from gxsim.util.output_folder import OutputFolder
 from gxsim.util.output_record import EXCEPTIONS, PLAN_FILES
 from gxsim.util.units import counted
@@ -28,9 +26,7 @@ lazy from gxsim.report.page.files import list_inputs
 OUT_HELP = "Write the tried fixes as plan.yaml, and a Suite that accepts today's findings as exceptions.yaml.proposed."
 
 
-@with_loading()
-@with_view()
-@with_edits
+@with_cluster_input()
 @with_output_folder(OUT_HELP, (*PLAN_FILES, EXCEPTIONS))
 def check(
     filename: Files,
@@ -43,8 +39,7 @@ def check(
     code_quality: CodeQuality = None,
     out: OutputFolder | None = None,
     *,
-    loading: LoadOptions,
-    edits: Edits,
+    inputs: ClusterInput,
     view: View,
 ) -> None:
     """Find outages, single points of failure and pods that cannot restart.
@@ -57,8 +52,7 @@ def check(
     the releases that could not be rendered outnumber the workloads.
     """
     files = FindingFiles(sarif, junit, code_quality)
-    case = load_for_check(filename, loading)
-    case = edits.made_to(case, view, loading)
+    case = inputs.apply_edits(load_for_check(filename, inputs.loading))
     run = partial(check_cluster, case, namespace=view.namespace, fail_on=fail_on, allow_unrendered=allow_unrendered)
     is_brief = view.is_default_screen and not (out or sarif or junit or code_quality)
     checked = run(suite=suite, max_downtime=max_downtime, brief=is_brief)

@@ -7,15 +7,13 @@ from typing import Annotated
 import typer
 
 from gxsim.cli.common.after import AFTER_HELP, AfterOptions, By, SortBy, write_changed_cluster
-from gxsim.cli.common.edits import Edits, with_edits
+from gxsim.cli.common.cluster_input import ClusterInput, with_cluster_input
 from gxsim.cli.common.finding_files import AllowUnrendered, CodeQuality, FindingFiles, Junit, Sarif
-from gxsim.cli.common.loading import with_loading
 from gxsim.cli.common.output import FailOn, MoreFiles, echo, use_utf8_output
 from gxsim.cli.common.output_paths import with_output_folder
 from gxsim.cli.common.rendering import Exclude
 from gxsim.cli.common.targets import MaxDowntime, Suites
-from gxsim.cli.common.view import Format, View, with_view
-from gxsim.loader.load_options import LoadOptions
+from gxsim.cli.common.view import Format, View
 from gxsim.loader.render.options import current_render_options
 from gxsim.util.output_folder import OutputFolder
 from gxsim.util.output_record import AFTER, PLAN_FILES
@@ -38,9 +36,7 @@ lazy from gxsim.util.atomic_write import append_to_file
 Side = Annotated[Path | None, typer.Argument(help="Manifests (file, folder or -), or a scenario.")]
 
 
-@with_loading()
-@with_view()
-@with_edits
+@with_cluster_input()
 @with_output_folder(AFTER_HELP, (AFTER, *PLAN_FILES))
 def diff(
     old: Side = None,
@@ -92,8 +88,7 @@ def diff(
     ] = None,
     seed: Annotated[int | None, typer.Option(min=0, help="First seed of --runs. Default: the seed of OLD.")] = None,
     *,
-    loading: LoadOptions,
-    edits: Edits,
+    inputs: ClusterInput,
     view: View,
 ) -> None:
     """Check whether a change to manifests is safe.
@@ -125,17 +120,17 @@ def diff(
             raise typer.BadParameter(f"--runs compares two scenarios and has no findings; leave out {option}")
         check_fail_on(fail_on)
         gc.enable()  # the entry point has turned it off for a single comparison
-        paired = compare_scenarios(sides[0], sides[1], loading, edits.changes(view.in_namespace), runs=runs, seed=seed)
+        paired = compare_scenarios(sides[0], sides[1], inputs.loading, inputs.changes, runs=runs, seed=seed)
         show_answer(paired_answer(paired), view)
         raise typer.Exit(int(paired.fails_on(fail_on)))
     if seed is not None:
         raise typer.BadParameter("--seed requires --runs; add --runs 24")
     # Options that add to the answer, or that may reject the input, need the cluster even if the documents are equal.
     detailed = (view.is_data, view.verbose, view.output == Format.markdown, markdown, *files)
-    has_changes = bool(edits.flags or current_render_options().model_fields)
+    has_changes = bool(inputs.edits.flags or current_render_options().model_fields)
     after = AfterOptions(by, sort_by, out)
     needs_cluster = any((*detailed, after, view.namespace, suites, max_downtime, has_changes))
-    needs_cluster |= loading.strict or loading.scheduler is not None
+    needs_cluster |= inputs.loading.strict or inputs.loading.scheduler is not None
     with (
         step(SIMULATE, "the change"),
         open_sides(
@@ -145,8 +140,8 @@ def diff(
             release=release or (),
             api_versions=api_versions or (),
             release_namespace=view.namespace,
-            scheduler=loading.scheduler,
-            variables=loading.variables,
+            scheduler=inputs.loading.scheduler,
+            variables=inputs.loading.variables,
             exclude=exclude or (),
             render=RenderCommand(render_command, render_timeout) if render_command else None,
         ) as change,
@@ -155,17 +150,17 @@ def diff(
         if equal is None:
             review = diff_sides(
                 change,
-                loading,
+                inputs.loading,
                 usage=usage,
                 fail_on=fail_on,
                 suite=suites,
                 max_downtime=max_downtime,
                 allow_unrendered=allow_unrendered,
-                changes=edits.changes(view.in_namespace),
+                changes=inputs.changes,
             )
     if equal is not None:
         check_fail_on(fail_on)  # Invalid options are rejected as in the full comparison.
-        build_nodes_from_shapes(loading.node_shapes)
+        build_nodes_from_shapes(inputs.loading.node_shapes)
         show_answer(unchanged_answer(equal), view)
         return
     if after and review.has_assumed_nodes:

@@ -4,20 +4,15 @@ from typing import Annotated
 
 import typer
 
-from gxsim.cli.common.edits import Edits, with_edits
-from gxsim.cli.common.loading import with_loading
+from gxsim.cli.common.cluster_input import ClusterInput, with_cluster_input
 from gxsim.cli.common.output import Files
-from gxsim.cli.common.view import View, with_view
-from gxsim.loader.load_options import LoadOptions
-lazy from gxsim.analysis.inputs.case import resolve_case
+from gxsim.cli.common.view import View
 lazy from gxsim.cli.common.answers import show_answer
 lazy from gxsim.commands.capacity.explain.explain import explain as explain_pod
 lazy from gxsim.commands.capacity.explain.report import explain_answer
 
 
-@with_loading()
-@with_view()
-@with_edits
+@with_cluster_input()
 def explain(
     pod: Annotated[
         str,
@@ -27,8 +22,7 @@ def explain(
     node: Annotated[str, typer.Argument(help="Check only this node.")] = "",
     at: Annotated[str, typer.Option(help="Explain the state at this time of the scenario, such as 14:05 or 10m.")] = "",
     *,
-    loading: LoadOptions,
-    edits: Edits,
+    inputs: ClusterInput,
     view: View,
 ) -> None:
     """Explain where a pod is scheduled, or why a Service is down.
@@ -38,8 +32,7 @@ def explain(
 
     Exits with 1 if the pod fits no node, if it does not fit NODE, or if the Service is down.
     """
-    case = resolve_case(filename, loading)
-    case = edits.made_to(case, view, loading)
+    case = inputs.load(filename)
     explained = explain_pod(case, view.in_namespace(pod), node, at=at)
     show_answer(explain_answer(explained), view)
     raise typer.Exit(int(explained.fails))

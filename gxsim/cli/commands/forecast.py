@@ -6,13 +6,12 @@ from typing import Annotated
 import typer
 
 from gxsim.cli.common.capacity import PAGE_HELP, show_capacity
-from gxsim.cli.common.edits import Edits, with_edits
-from gxsim.cli.common.loading import load_scenario, with_loading
+from gxsim.cli.common.cluster_input import ClusterInput, with_cluster_input
+from gxsim.cli.common.edits import Edits
 from gxsim.cli.common.output import MoreFiles, ScenarioName
 from gxsim.cli.common.output_paths import with_output_folder
 from gxsim.cli.common.targets import Suites
-from gxsim.cli.common.view import View, with_view
-from gxsim.loader.load_options import LoadOptions
+from gxsim.cli.common.view import View
 from gxsim.util.output_folder import OutputFolder
 from gxsim.util.output_record import PLAN_FILES, REPORT_FILES
 from gxsim.util.progress import SIMULATE, step
@@ -29,9 +28,7 @@ lazy from gxsim.commands.capacity.forecast.report.screen import forecast_answer
 lazy from gxsim.report.common.gaps import explain_gaps
 
 
-@with_loading(without=["scheduler"])
-@with_view()
-@with_edits
+@with_cluster_input(without=["scheduler"])
 @with_output_folder(PAGE_HELP, (*REPORT_FILES, *PLAN_FILES))
 def forecast(
     scenario: ScenarioName = "",
@@ -96,8 +93,7 @@ def forecast(
     ] = None,
     out: OutputFolder | None = None,
     *,
-    loading: LoadOptions,
-    edits: Edits,
+    inputs: ClusterInput,
     view: View,
 ) -> None:
     """Plan which nodes to buy and what they cost, and find what fills up first.
@@ -114,10 +110,9 @@ def forecast(
     Exits with 0 even if something fills up.
     """
     first_day = parse_start(start)
-    undated, dated = split_dated(edits.given)
-    case = load_scenario(scenario, filename, loading)
-    case = Edits(undated).made_to(case, view, loading)
-    needs_nodes = any((load, plot, suite, loading.strict))
+    undated, dated = split_dated(inputs.edits.given)
+    case = inputs._replace(edits=Edits(undated)).load_scenario(scenario, filename)
+    needs_nodes = any((load, plot, suite, inputs.loading.strict))
     if (growth or any(dated.values())) and lacks_nodes(case) and not needs_nodes:
         question = parse_plan_question(
             growth or (),
@@ -128,7 +123,7 @@ def forecast(
             purchase_prices=purchase_price or (),
             survive=survive or (),
             shapes=shape or (),
-            variables=loading.variables,
+            variables=inputs.loading.variables,
         )
         assert question is not None
         with step(SIMULATE, "growth"):
@@ -154,7 +149,7 @@ def forecast(
             remove_node=dated["remove_node"],
             lead_time=lead_time or (),
             purchase_price=purchase_price or (),
-            variables=loading.variables,
+            variables=inputs.loading.variables,
         )
     preview_findings(result, view)
     answer = forecast_answer(result)

@@ -5,11 +5,9 @@ from typing import Annotated
 
 import typer
 
-from gxsim.cli.common.edits import Edits, with_edits
-from gxsim.cli.common.loading import load_scenario, with_loading
+from gxsim.cli.common.cluster_input import ClusterInput, with_cluster_input
 from gxsim.cli.common.output import MoreFiles, ScenarioName, echo
-from gxsim.cli.common.view import Format, View, with_view
-from gxsim.loader.load_options import LoadOptions
+from gxsim.cli.common.view import Format, View
 lazy from gxsim.cli.common.answers import show_answer
 lazy from gxsim.commands.report.render import render
 lazy from gxsim.commands.traffic.graph.graph import graph as build_graph
@@ -20,12 +18,11 @@ lazy from gxsim.report.charts.picture_file import picture_bytes, write_picture
 lazy from gxsim.report.common.caveats import input_gaps
 
 
-@with_loading(without=["scheduler", "autoscaling"])
-@with_view(
+@with_cluster_input(
+    without=["scheduler", "autoscaling"],
     more_formats=("model", "dot", "svg"),
     formats_help="yaml and model print a Model to pass with -f; dot and svg draw the graph",
 )
-@with_edits
 def graph(
     scenario: ScenarioName = "",
     filename: MoreFiles = None,
@@ -33,8 +30,7 @@ def graph(
         Path | None, typer.Option("--plot", help="Draw the graph to this file (.svg, .png or .pdf).")
     ] = None,
     *,
-    loading: LoadOptions,
-    edits: Edits,
+    inputs: ClusterInput,
     view: View,
 ) -> None:
     """List the dependencies of each workload.
@@ -42,8 +38,7 @@ def graph(
     Combines those in the Model with those inferred from host names in the manifests. --prometheus adds the calls that
     OpenTelemetry, Istio or Linkerd have observed. No nodes are required.
     """
-    case = load_scenario(scenario, filename, loading)
-    case = edits.made_to(case, view, loading)
+    case = inputs.load_scenario(scenario, filename)
     answer = build_graph(case, namespace=view.namespace)
     output, verbose = view.output, view.verbose
     if plot is not None or output in ("dot", "svg"):

@@ -8,13 +8,11 @@ import typer
 
 from gxsim.cli.common.after import KEYS_HELP, SortBy
 from gxsim.cli.common.capacity import PAGE_HELP, Growth, show_capacity
-from gxsim.cli.common.edits import Edits, with_edits
-from gxsim.cli.common.loading import with_loading
+from gxsim.cli.common.cluster_input import ClusterInput, with_cluster_input
 from gxsim.cli.common.output import Files, Usage
 from gxsim.cli.common.output_paths import with_output_folder
 from gxsim.cli.common.targets import Objectives
-from gxsim.cli.common.view import View, with_view
-from gxsim.loader.load_options import LoadOptions
+from gxsim.cli.common.view import View
 from gxsim.util.output_folder import OutputFolder
 from gxsim.util.output_record import PLAN_FILES, REPORT_FILES
 from gxsim.util.progress import SIMULATE, step
@@ -27,9 +25,7 @@ lazy from gxsim.commands.capacity.headroom.report.demand import demand_answer
 lazy from gxsim.commands.capacity.headroom.report.screen import headroom_answer
 
 
-@with_loading()
-@with_view()
-@with_edits
+@with_cluster_input()
 @with_output_folder(PAGE_HELP, (*REPORT_FILES, *PLAN_FILES))
 def headroom(
     filename: Files,
@@ -49,8 +45,7 @@ def headroom(
     suite: Objectives = None,
     out: OutputFolder | None = None,
     *,
-    loading: LoadOptions,
-    edits: Edits,
+    inputs: ClusterInput,
     view: View,
 ) -> None:
     """Find how much more load the cluster carries, and how many more pods fit.
@@ -68,9 +63,9 @@ def headroom(
 
     Exits with 0 even if nothing fits.
     """
-    case = resolve_case(filename, loading)
-    changed = edits.made_to(case, view, loading)
-    needs_nodes = any((podspec, workload, mix, tenant, buy, growth, by, sort_by, usage, suite, loading.strict))
+    case = resolve_case(filename, inputs.loading)
+    changed = inputs.apply_edits(case)
+    needs_nodes = any((podspec, workload, mix, tenant, buy, growth, by, sort_by, usage, suite, inputs.loading.strict))
     if lacks_nodes(changed) and not needs_nodes:
         demand = summarise_demand(changed, view.namespace, ignore_quota=ignore_quota)
         show_capacity(demand, demand_answer(demand), case, out, view)
@@ -91,8 +86,8 @@ def headroom(
             ignore_quota=ignore_quota,
             usage=usage,
             suite=suite,
-            variables=loading.variables,
-            strict=loading.strict,
+            variables=inputs.loading.variables,
+            strict=inputs.loading.strict,
             brief=view.is_default_screen and not out,
         )
     preview_findings(result, view, buys=bool(buy))

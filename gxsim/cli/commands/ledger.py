@@ -5,11 +5,9 @@ from typing import Annotated
 
 import typer
 
-from gxsim.cli.common.edits import Edits, with_edits
-from gxsim.cli.common.loading import load_scenario, with_loading
+from gxsim.cli.common.cluster_input import ClusterInput, with_cluster_input
 from gxsim.cli.common.output import MoreFiles, Runs, ScenarioName, echo
-from gxsim.cli.common.view import Format, View, with_view
-from gxsim.loader.load_options import LoadOptions
+from gxsim.cli.common.view import Format, View
 from gxsim.util.progress import SIMULATE, step
 lazy from gxsim.cli.common.answers import show_answer
 lazy from gxsim.commands.report.render import render
@@ -17,9 +15,7 @@ lazy from gxsim.commands.traffic.ledger.ledger import ledger as simulate_ledger
 lazy from gxsim.report.sections.channel_grids import latency_caveats
 
 
-@with_loading(without=["scheduler"])
-@with_view()
-@with_edits
+@with_cluster_input(without=["scheduler"])
 def ledger(
     scenario: ScenarioName = "",
     filename: MoreFiles = None,
@@ -53,16 +49,14 @@ def ledger(
     seed: Annotated[int | None, typer.Option(min=0, help="Random seed; overrides that of the Scenario.")] = None,
     runs: Runs = 1,
     *,
-    loading: LoadOptions,
-    edits: Edits,
+    inputs: ClusterInput,
     view: View,
 ) -> None:
     """Estimate write latency, stalls and capacity of Fabric channels.
 
     The Model must describe the channels under spec.ledgers. Capacity and mean latency are given as ranges.
     """
-    case = load_scenario(scenario, filename, loading)
-    case = edits.made_to(case, view, loading)
+    case = inputs.load_scenario(scenario, filename)
     with step(SIMULATE, "runs" if runs > 1 else "ledger") as all_runs:
         answer = simulate_ledger(
             case,

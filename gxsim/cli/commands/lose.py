@@ -7,18 +7,15 @@ import typer
 
 from gxsim.cli.common.advice import Advise, ConfirmedReplicas, with_confirmed_replicas
 from gxsim.cli.common.after import AfterOptions, By, SortBy
-from gxsim.cli.common.edits import Edits, with_edits
-from gxsim.cli.common.loading import with_loading
+from gxsim.cli.common.cluster_input import ClusterInput, with_cluster_input
 from gxsim.cli.common.output import FailOnVerdict, Files, Runs, echo
 from gxsim.cli.common.output_paths import with_output_folder
 from gxsim.cli.common.targets import MaxDowntime, Suites
-from gxsim.cli.common.view import View, with_view
-from gxsim.loader.load_options import LoadOptions
+from gxsim.cli.common.view import View
 from gxsim.util.output_folder import OutputFolder
 from gxsim.util.output_record import AFTER, FIX_FILES, REPORT_FILES
 from gxsim.util.progress import SIMULATE, announce_verdict, step
 from gxsim.util.shell_command import command_words
-lazy from gxsim.analysis.inputs.case import resolve_case
 lazy from gxsim.cli.common.answers import previewing_findings, show_answer
 lazy from gxsim.commands.failures.lose.immediate_impact import ImmediateImpact
 lazy from gxsim.commands.failures.lose.lose import lose as simulate_failure
@@ -35,9 +32,7 @@ TARGET_HELP = (
 )
 
 
-@with_loading()
-@with_view()
-@with_edits
+@with_cluster_input()
 @with_output_folder(OUT_HELP, (*REPORT_FILES, *FIX_FILES, AFTER))
 def lose(
     *,
@@ -61,8 +56,7 @@ def lose(
     advise: Advise = None,
     by: By = "",
     sort_by: SortBy = "",
-    loading: LoadOptions,
-    edits: Edits,
+    inputs: ClusterInput,
     view: View,
 ) -> None:
     """Simulate the failure of a node, zone or workload.
@@ -76,10 +70,9 @@ def lose(
     if not targets and not selector:
         raise typer.BadParameter("name a TARGET, or select nodes with -l")
     after = AfterOptions(by, sort_by, out)
-    needs_nodes = at or after or selector or reclaim or edits.flags
+    needs_nodes = at or after or selector or reclaim or inputs.edits.flags
     missing_nodes = MissingNodes.REJECT if needs_nodes else MissingNodes.PLACEHOLDERS
-    case = resolve_case(filename, loading, missing_nodes=missing_nodes)
-    case = edits.made_to(case, view, loading)
+    case = inputs.load(filename, missing_nodes=missing_nodes)
     case = with_confirmed_replicas(case, confirm_replica, view.namespace)
     is_brief = view.is_default_screen and not (advise or out)
     with previewing_findings(view), step(SIMULATE, "runs" if runs > 1 else "the failure") as progress:

@@ -5,21 +5,16 @@ from typing import Annotated
 
 import typer
 
-from gxsim.cli.common.edits import Edits, with_edits
-from gxsim.cli.common.loading import with_loading
+from gxsim.cli.common.cluster_input import ClusterInput, with_cluster_input
 from gxsim.cli.common.output import Files
-from gxsim.cli.common.view import View, with_view
-from gxsim.loader.load_options import LoadOptions
-lazy from gxsim.analysis.inputs.case import resolve_case
+from gxsim.cli.common.view import View
 lazy from gxsim.cli.common.answers import show_answer
 lazy from gxsim.commands.capacity.optimise.optimise import optimise as optimise_placement
 lazy from gxsim.commands.capacity.optimise.report import optimise_answer, patches_text
 lazy from gxsim.util.atomic_write import write_file
 
 
-@with_loading(without=["autoscaling"])
-@with_view()
-@with_edits
+@with_cluster_input(without=["autoscaling"])
 def optimise(
     filename: Files,
     goal: Annotated[
@@ -29,8 +24,7 @@ def optimise(
         Path | None, typer.Option(metavar="FILE", help="Write the placement as node affinity patches.")
     ] = None,
     *,
-    loading: LoadOptions,
-    edits: Edits,
+    inputs: ClusterInput,
     view: View,
 ) -> None:
     """Find pod moves that free nodes, fit Pending pods or balance load.
@@ -40,8 +34,7 @@ def optimise(
 
     Exits with 0 even if the placement can be improved.
     """
-    case = resolve_case(filename, loading)
-    case = edits.made_to(case, view, loading)
+    case = inputs.load(filename)
     result = optimise_placement(case, goal=goal, patches=patches is not None)
     if patches:
         write_file(patches, [patches_text(result).encode()])

@@ -5,12 +5,10 @@ from typing import Annotated
 
 import typer
 
-from gxsim.cli.common.edits import Edits, with_edits
-from gxsim.cli.common.loading import load_scenario, with_loading
+from gxsim.cli.common.cluster_input import ClusterInput, with_cluster_input
 from gxsim.cli.common.output import MoreFiles, Runs, ScenarioName, echo
 from gxsim.cli.common.targets import Objectives
-from gxsim.cli.common.view import View, with_view
-from gxsim.loader.load_options import LoadOptions
+from gxsim.cli.common.view import View
 from gxsim.util.progress import SIMULATE, step
 lazy from gxsim.analysis.questions.latency.request_load import complete_before_load
 lazy from gxsim.cli.common.answers import preview_findings, show_answer
@@ -22,9 +20,9 @@ lazy from gxsim.report.common.model_file import model_file_lines
 ADVISE_HELP = "Also try local routing and check the fixes against every other failure and drain, or skip the fixes."
 
 
-@with_loading(without=["scheduler"])
-@with_view(more_formats=("model",), formats_help="model prints the Model to edit and pass with -f")
-@with_edits
+@with_cluster_input(
+    without=["scheduler"], more_formats=("model",), formats_help="model prints the Model to edit and pass with -f"
+)
 def paths(
     scenario: ScenarioName = "",
     filename: MoreFiles = None,
@@ -46,8 +44,7 @@ def paths(
     advise: Annotated[bool | None, typer.Option(help=ADVISE_HELP, show_default=False)] = None,
     suite: Objectives = None,
     *,
-    loading: LoadOptions,
-    edits: Edits,
+    inputs: ClusterInput,
     view: View,
 ) -> None:
     """Find failed or slow requests and the bottleneck.
@@ -58,8 +55,7 @@ def paths(
     """
     if plot is not None:
         check_picture(plot)
-    case = load_scenario(scenario, filename, loading)
-    case = edits.made_to(case, view, loading)
+    case = inputs.load_scenario(scenario, filename)
     if view.output == "model":
         echo(*model_file_lines(complete_before_load(case, rate)))
         return

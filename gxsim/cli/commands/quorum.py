@@ -4,28 +4,23 @@ from typing import Annotated
 
 import typer
 
-from gxsim.cli.common.edits import Edits, with_edits
-from gxsim.cli.common.loading import load_scenario, with_loading
+from gxsim.cli.common.cluster_input import ClusterInput, with_cluster_input
 from gxsim.cli.common.output import MoreFiles, ScenarioName
-from gxsim.cli.common.view import View, with_view
-from gxsim.loader.load_options import LoadOptions
+from gxsim.cli.common.view import View
 from gxsim.util.progress import SIMULATE, step
 lazy from gxsim.cli.common.answers import show_answer
 lazy from gxsim.commands.failures.quorum.quorum import quorum as check_quorum
 lazy from gxsim.commands.report.render import render
 
 
-@with_loading(without=["scheduler"])
-@with_view()
-@with_edits
+@with_cluster_input(without=["scheduler"])
 def quorum(
     scenario: ScenarioName = "",
     filename: MoreFiles = None,
     members: Annotated[bool, typer.Option("--members", help="List every combination of failed members.")] = False,
     seed: Annotated[int | None, typer.Option(min=0, help="Random seed; overrides that of the Scenario.")] = None,
     *,
-    loading: LoadOptions,
-    edits: Edits,
+    inputs: ClusterInput,
     view: View,
 ) -> None:
     """Show which failures each consensus group survives.
@@ -34,7 +29,6 @@ def quorum(
     region and declared failure domain. If a Scenario has faults, it shows each group at its worst moment.
     """
     with step(SIMULATE, "elections"):
-        case = load_scenario(scenario, filename, loading)
-        case = edits.made_to(case, view, loading)
+        case = inputs.load_scenario(scenario, filename)
         answer = check_quorum(case, seed=seed, namespace=view.namespace)
     show_answer(render(answer, members=members), view)

@@ -5,11 +5,9 @@ from typing import Annotated
 
 import typer
 
-from gxsim.cli.common.edits import Edits, with_edits
-from gxsim.cli.common.loading import load_scenario, with_loading
+from gxsim.cli.common.cluster_input import ClusterInput, with_cluster_input
 from gxsim.cli.common.output import MoreFiles, ScenarioName
-from gxsim.cli.common.view import View, with_view
-from gxsim.loader.load_options import LoadOptions
+from gxsim.cli.common.view import View
 lazy from gxsim.cli.common.answers import show_answer
 lazy from gxsim.commands.traffic.reach.reach import reach as ask
 lazy from gxsim.commands.traffic.reach.report import reach_answer
@@ -17,9 +15,7 @@ lazy from gxsim.commands.traffic.reach.report import reach_answer
 PARTY = "a workload, svc/NAME, a pod, node/NAME, an IP address, a CIDR or outside"
 
 
-@with_loading(without=["scheduler", "autoscaling"])
-@with_view()
-@with_edits
+@with_cluster_input(without=["scheduler", "autoscaling"])
 def reach(
     scenario: ScenarioName = "",
     filename: MoreFiles = None,
@@ -33,8 +29,7 @@ def reach(
         typer.Option(metavar="FILE", help="Check a file of lines such as 'shop/web -> shop/cart on 8080 allowed'."),
     ] = None,
     *,
-    loading: LoadOptions,
-    edits: Edits,
+    inputs: ClusterInput,
     view: View,
 ) -> None:
     """Check which connections NetworkPolicies allow.
@@ -44,8 +39,7 @@ def reach(
 
     Exits with 1 if the connection is denied, an expectation fails, or the answer is unknown.
     """
-    case = load_scenario(scenario, filename, loading)
-    case = edits.made_to(case, view, loading)
+    case = inputs.load_scenario(scenario, filename)
     answer = ask(case, source, target, port, namespace=view.namespace, expect=expect)
     show_answer(reach_answer(answer, table=view.table), view)
     raise typer.Exit(1 if answer.fails else 0)

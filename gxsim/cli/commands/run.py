@@ -10,13 +10,11 @@ import typer
 
 from gxsim.cli.common.advice import Advise
 from gxsim.cli.common.after import AfterOptions, By, SortBy
-from gxsim.cli.common.edits import Edits, with_edits
-from gxsim.cli.common.loading import load_scenario, with_loading
+from gxsim.cli.common.cluster_input import ClusterInput, with_cluster_input
 from gxsim.cli.common.output import MoreFiles, Runs, ScenarioName, echo
 from gxsim.cli.common.output_paths import with_output_folder
-from gxsim.cli.common.view import View, with_view
+from gxsim.cli.common.view import View
 from gxsim.errors import ScenarioError
-from gxsim.loader.load_options import LoadOptions
 from gxsim.util.output_folder import OutputFolder
 from gxsim.util.output_record import AFTER, DATA_FILES, FIX_FILES, REPORT_FILES
 from gxsim.util.progress import SIMULATE, step
@@ -39,9 +37,7 @@ OUT_HELP += " If given, the folder also gets the plan with its patches, and the 
 REPLAY_HELP = "Follow the usage series in the input with HPAs and node autoscalers, and report cost and overload."
 
 
-@with_loading(without=["scheduler"])
-@with_view()
-@with_edits
+@with_cluster_input(without=["scheduler"])
 @with_output_folder(OUT_HELP, DATA_FILES)
 def run(
     scenario: ScenarioName = "",
@@ -62,8 +58,7 @@ def run(
     runs: Runs = 1,
     advise: Advise = None,
     *,
-    loading: LoadOptions,
-    edits: Edits,
+    inputs: ClusterInput,
     view: View,
 ) -> None:
     """Simulate a scenario and check its expectations.
@@ -73,8 +68,7 @@ def run(
 
     Exits with 1 if an expectation fails in any run. With -n, only that namespace and cluster-wide objects count.
     """
-    case = load_scenario(scenario, filename, loading)
-    case = edits.made_to(case, view, loading)
+    case = inputs.load_scenario(scenario, filename)
     report_files = REPORT_FILES if report else DATA_FILES
     if replay or case.scenario.replay:
         others = {"--openmetrics": openmetrics, "--match": match, "--runs": runs > 1, "--advise": advise}
@@ -86,7 +80,7 @@ def run(
         raise typer.Exit(0 if _run_replay(case, view, seed, out, has_page=report) else 1)
     if case.document is None:
         raise _missing_scenario(case, [*filter(None, [scenario]), *map(str, filename or ())])
-    name = f"{case.scenario.name}-changed" if edits.flags else case.scenario.name
+    name = f"{case.scenario.name}-changed" if inputs.edits.flags else case.scenario.name
     folder = out if out is not None or view.is_data else OutputFolder(files.folder_of(name))
     with_plan = bool(out or advise)
     fix_files = FIX_FILES if with_plan else ()

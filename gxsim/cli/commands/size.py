@@ -7,13 +7,11 @@ import typer
 
 from gxsim.cli.common.after import AfterOptions, By, SortBy
 from gxsim.cli.common.capacity import PAGE_HELP, Growth, show_capacity
-from gxsim.cli.common.edits import Edits, with_edits
-from gxsim.cli.common.loading import with_loading
+from gxsim.cli.common.cluster_input import ClusterInput, with_cluster_input
 from gxsim.cli.common.output import Files
 from gxsim.cli.common.output_paths import with_output_folder
 from gxsim.cli.common.targets import MaxDowntime, Suites
-from gxsim.cli.common.view import View, with_view
-from gxsim.loader.load_options import LoadOptions
+from gxsim.cli.common.view import View
 from gxsim.util.output_folder import OutputFolder
 from gxsim.util.output_record import AFTER, FIX_FILES, REPORT_FILES
 lazy from gxsim.cli.common.answers import preview_findings
@@ -22,9 +20,7 @@ lazy from gxsim.commands.capacity.size.size import find_size
 lazy from gxsim.report.charts.picture_file import write_picture
 
 
-@with_loading()
-@with_view()
-@with_edits
+@with_cluster_input()
 @with_output_folder(PAGE_HELP, (*REPORT_FILES, *FIX_FILES, AFTER))
 def size(
     filename: Files,
@@ -70,8 +66,7 @@ def size(
     by: By = "",
     sort_by: SortBy = "",
     *,
-    loading: LoadOptions,
-    edits: Edits,
+    inputs: ClusterInput,
     view: View,
 ) -> None:
     """Find the cheapest nodes that fit all pods.
@@ -82,11 +77,11 @@ def size(
 
     Exits with 1 if no number of these nodes lets all pods run within the limits of their node pools.
     """
-    changes = edits.changes(view.in_namespace)
-    changes["grow"] = edits.given["grow"]  # the nodes are shared, so -n does not limit growth
+    changes = inputs.changes
+    changes["grow"] = inputs.edits.given["grow"]  # the nodes are shared, so -n does not limit growth
     result = find_size(
         filename,
-        loading,
+        inputs.loading,
         changes,
         shape or (),
         shapes_file=shapes,

@@ -10,21 +10,18 @@ from typing import Annotated
 import typer
 
 from gxsim.cli.common.advice import ConfirmedReplicas, with_confirmed_replicas
-from gxsim.cli.common.edits import Edits, with_edits
-from gxsim.cli.common.loading import with_loading
+from gxsim.cli.common.cluster_input import ClusterInput, with_cluster_input
 from gxsim.cli.common.output import FailOnVerdict, MoreFiles, echo
 from gxsim.cli.common.output_paths import with_output_folder
 from gxsim.cli.common.targets import MaxDowntime, Suites
-from gxsim.cli.common.view import Format, View, with_view
+from gxsim.cli.common.view import Format, View
 from gxsim.errors import ScenarioError
-from gxsim.loader.load_options import LoadOptions
 from gxsim.util.atomic_write import write_file
 from gxsim.util.output_folder import OutputFolder
 from gxsim.util.output_record import EXCEPTIONS, FIX_FILES, PAGE, PLAN, REPORT_FILES
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.shell_command import command_words
 from gxsim.util.units import counted
-lazy from gxsim.analysis.inputs.case import resolve_case
 lazy from gxsim.cli.common.answers import preview_findings, show_answer
 lazy from gxsim.commands.failures.survive.report.drift import drift_caveats
 lazy from gxsim.commands.failures.survive.report.page import survive_files
@@ -54,9 +51,7 @@ ADVISE_HELP = "Try the fixes of all risks, and simulate them as one plan (defaul
 OUT_HELP = "Write report.html to share, the tables, all fixes as plan.yaml, and the safe ones as patches."
 
 
-@with_loading()
-@with_view()
-@with_edits
+@with_cluster_input()
 @with_output_folder(OUT_HELP, (*REPORT_FILES, *FIX_FILES, EXCEPTIONS))
 def survive(
     clusters: Annotated[list[Path] | None, typer.Argument(help=CLUSTERS_HELP, show_default=False)] = None,
@@ -81,8 +76,7 @@ def survive(
     badge: Annotated[Path | None, typer.Option(metavar="FILE", help="Write the score as an SVG badge.")] = None,
     out: OutputFolder | None = None,
     *,
-    loading: LoadOptions,
-    edits: Edits,
+    inputs: ClusterInput,
     view: View,
 ) -> None:
     """Find the applications that a node or zone failure takes down.
@@ -101,7 +95,7 @@ def survive(
     for option, value in {"--advise": advise, "--badge": badge, "--out": out}.items():
         if value and len(names) > 1:
             raise ScenarioError(option, "works with one cluster only")
-    needs_nodes = len(names) > 1 or any((region, score, advise, badge, out, edits.flags))
+    needs_nodes = len(names) > 1 or any((region, score, advise, badge, out, inputs.edits.flags))
     if badge and score is False:
         raise ScenarioError("--badge", "needs the score; remove --no-score")
     if badge and badge.suffix.lower() != ".svg":
@@ -113,8 +107,7 @@ def survive(
 
     def load(*names: str) -> Case:
         missing_nodes = MissingNodes.REJECT if needs_nodes else MissingNodes.PLACEHOLDERS
-        case = resolve_case([*map(Path, names), *(filename or ())], loading, missing_nodes=missing_nodes)
-        case = edits.made_to(case, view, loading)
+        case = inputs.load([*map(Path, names), *(filename or ())], missing_nodes=missing_nodes)
         return with_confirmed_replicas(case, confirm_replica, view.namespace)
 
     simulate = partial(

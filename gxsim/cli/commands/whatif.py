@@ -3,13 +3,11 @@
 import typer
 
 from gxsim.cli.common.after import AFTER_HELP, AfterOptions, By, SortBy, write_changed_cluster
-from gxsim.cli.common.edits import Edits, with_edits
-from gxsim.cli.common.loading import with_loading
+from gxsim.cli.common.cluster_input import ClusterInput, with_cluster_input
 from gxsim.cli.common.output import FailOn, Files, echo
 from gxsim.cli.common.output_paths import with_output_folder
 from gxsim.cli.common.targets import MaxDowntime, Suites
-from gxsim.cli.common.view import View, with_view
-from gxsim.loader.load_options import LoadOptions
+from gxsim.cli.common.view import View
 from gxsim.util.output_folder import OutputFolder
 from gxsim.util.output_record import AFTER, PLAN_FILES
 from gxsim.util.progress import SIMULATE, step
@@ -19,9 +17,7 @@ lazy from gxsim.commands.changes.whatif.report.screen import whatif_answer
 lazy from gxsim.commands.changes.whatif.whatif import simulate_change
 
 
-@with_loading()
-@with_view()
-@with_edits
+@with_cluster_input()
 @with_output_folder(AFTER_HELP, (AFTER, *PLAN_FILES))
 def whatif(
     filename: Files,
@@ -32,8 +28,7 @@ def whatif(
     suite: Suites = None,
     max_downtime: MaxDowntime = None,
     *,
-    loading: LoadOptions,
-    edits: Edits,
+    inputs: ClusterInput,
     view: View,
 ) -> None:
     """Check a change of replicas, fields or nodes before you make it.
@@ -46,9 +41,8 @@ def whatif(
     --fail-on never, it always exits with 0.
     """
     check_fail_on(fail_on)
-    changes = edits.changes(view.in_namespace)
     with step(SIMULATE, "the change"):
-        result = simulate_change(filename, loading, changes, suite=suite, max_downtime=max_downtime)
+        result = simulate_change(filename, inputs.loading, inputs.changes, suite=suite, max_downtime=max_downtime)
         preview_findings(result, view, namespace=view.namespace)
         answer = whatif_answer(result, view.namespace)
     answer, snapshot = AfterOptions(by, sort_by, out).apply(answer, result, view)

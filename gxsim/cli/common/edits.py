@@ -7,14 +7,11 @@ from typing import Annotated, Any, NamedTuple
 
 import typer
 
-from gxsim.cli.common.view import Command, View, parameters_of, with_options, wrapping
-from gxsim.loader.load_options import LoadOptions
+from gxsim.cli.common.view import Command, parameters_of, with_options, wrapping
 from gxsim.loader.render.options import MODEL_PREFIX, use_render_options
 from gxsim.util.shell_command import check_not_masked
 lazy from gxsim.analysis.base.change import Change
 lazy from gxsim.analysis.fixes.edits.plans import list_model_fields
-lazy from gxsim.analysis.fixes.edits.revisions import apply_changes
-lazy from gxsim.loader.case import Case
 lazy from gxsim.loader.node_pools.node_sets import split_prefix
 lazy from gxsim.loader.scenario.targets import is_cluster_scoped
 
@@ -67,12 +64,6 @@ class Edits(NamedTuple):
             name: [text if "=" in text else scope + text for text in self.given[name]] for name in ("grow", "load")
         }
         return self.given | {"set": sets, "scale": [*map(in_namespace, self.given["scale"])], **factors}
-
-    def made_to(self, case: Case, view: View, loading: LoadOptions) -> Case:
-        """Return *case* with the changes applied and rolled out."""
-        if not self.flags:
-            return case
-        return apply_changes(case, self.changes(view.in_namespace), loading.variables, strict=loading.strict)
 
 
 def with_edits(command: Command) -> Command:

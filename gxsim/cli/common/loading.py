@@ -2,7 +2,6 @@
 
 from collections.abc import Callable, Sequence
 from inspect import Parameter
-from pathlib import Path
 from typing import Annotated, Any
 
 import typer
@@ -11,9 +10,6 @@ from gxsim.cli.common.view import Command, with_options
 from gxsim.errors import ScenarioError
 from gxsim.loader.load_options import DEFAULT_OPTIONS, LoadFlag, LoadOptions
 from gxsim.util.shell_command import check_not_masked
-lazy from gxsim.analysis.inputs.case import resolve_case
-lazy from gxsim.loader.case import Case
-lazy from gxsim.loader.scenario.kinds import CLUSTER, bundled_folder, find_scenario
 
 
 def with_loading(*, without: Sequence[str] = ()) -> Callable[[Command], Command]:
@@ -39,23 +35,6 @@ def _read_options(**values: Any) -> LoadOptions:
             given[name] = not getattr(DEFAULT_OPTIONS, name)
     given["variables"] = _parse_variables(given.get("variables", ()))
     return LoadOptions(**given)
-
-
-def load_scenario(scenario: str, files: Sequence[Path] | None, loading: LoadOptions) -> Case:
-    """Load the input of a command that takes a SCENARIO, *files* with ``-f``, or both. Raises ScenarioError."""
-    if not scenario and not files:
-        raise typer.BadParameter("give a scenario (see gxsim scenarios), -f FILE or --live")
-    is_bundled = bool(scenario) and not Path(scenario).exists()
-    inputs: list[str | Path] = [*filter(None, [scenario]), *(files or ())]
-    try:
-        if is_bundled:
-            find_scenario(scenario)  # raises with the nearest name
-        return resolve_case(inputs, loading)
-    except ScenarioError as error:
-        is_about_example = error.path in (scenario, CLUSTER) or error.path.startswith(str(bundled_folder()))
-        if is_bundled and files and is_about_example:
-            error.add_note("A bundled scenario has its own cluster, so leave out -f. For yours, use gxsim lose.")
-        raise
 
 
 def _parse_variables(texts: Sequence[str]) -> dict[str, str]:

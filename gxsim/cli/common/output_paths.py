@@ -6,7 +6,6 @@ from typing import Annotated, Any
 
 import typer
 
-from gxsim.cli.common.edits import Edits
 from gxsim.cli.common.view import Command, wrapping
 from gxsim.loader.load_options import LoadOptions
 from gxsim.loader.render.options import current_render_options, is_excluded
@@ -67,11 +66,11 @@ def _is_read_with(file: Path, inputs: Sequence[Path]) -> bool:
 def _list_named_inputs(arguments: Mapping[str, Any]) -> Iterator[Path]:
     """Yield the files and folders that the *arguments* of a command name as input."""
     yield from current_render_options().values
+    if inputs := arguments.get("inputs"):
+        arguments = {**arguments, "apply": inputs.edits.given["apply"], "loading": inputs.loading}
     for name, value in arguments.items():
         if isinstance(value, LoadOptions):
             value = list(value.keywords.values())
-        elif isinstance(value, Edits):
-            name, value = "apply", value.given["apply"]
         for item in filter(None, value if isinstance(value, list) else [value]):
             if name == "apply":
                 yield from list_applied_paths(item)

@@ -11,7 +11,6 @@ from gxsim.analysis.capacity.load.load_result import (
     N_MINUS_1,
     NOW,
     ZONE_DOWN,
-    FullAt,
     LoadLimit,
     LoadLimits,
     LoadOverload,
@@ -30,7 +29,6 @@ from gxsim.util.sentences import capitalise
 from gxsim.util.units import human_cpu
 
 DOMAINS = {N_MINUS_1: "node", ZONE_DOWN: "zone"}
-FAILURES = {situation: f"a {domain}" for situation, domain in DOMAINS.items()}
 # Values of result tables that do not explain themselves on a screen.
 BOTTLENECKS: dict[str, str] = {
     Bottleneck.BUSY_NODES: "node CPU",
@@ -44,13 +42,6 @@ BOTTLENECKS: dict[str, str] = {
 def name_bottleneck(bottleneck: str) -> str:
     """Name the value of a ``Bottleneck`` or a ``Resource`` for a screen."""
     return BOTTLENECKS.get(bottleneck, bottleneck)
-
-
-def format_factor(limit: LoadLimit | FullAt) -> str:
-    """Format the factor of *limit*, such as ``2.4x``."""
-    if limit.is_lower_bound:
-        return f"at least {limit.factor:g}x"
-    return f"{limit.factor:g}x" if limit.factor else "none"
 
 
 def load_headline(load: LoadLimits, *, ignores_objective: bool = False, has_pending: bool = False) -> str:
@@ -68,7 +59,7 @@ def load_headline(load: LoadLimits, *, ignores_objective: bool = False, has_pend
     for situation, limit in load.limits.items():
         if situation == NOW or shortfall or (load.list_stops(situation) and not limit.factor):
             continue
-        failure = f"a different {DOMAINS[situation]}" if load.list_stops(situation) else FAILURES[situation]
+        failure = f"{'a different' if load.list_stops(situation) else 'a'} {DOMAINS[situation]}"
         outage = describe_stopped(sorted(map(str, limit.stranded))) if limit.stranded else describe_interrupted(limit)
         exception = f" ({outage})" if outage else ""
         if not limit.factor:
@@ -151,13 +142,6 @@ def _name_causes(outage: PathOutage) -> str:
     names = [str(cause) for cause in outage.causes]
     namespace = shared_namespace(names)
     return listed([name.removeprefix(f"{namespace}/") for name in names], 2)
-
-
-def bottleneck_cells(limit: LoadLimit) -> tuple[str, str]:
-    """Return the workloads that set *limit*, and what limits the worst one."""
-    if not limit.overloaded:
-        return "–", "–"
-    return name_overloaded(limit), name_bottleneck(limit.overloaded[0].bottleneck)
 
 
 def describe_coverage(load: LoadLimits) -> str:

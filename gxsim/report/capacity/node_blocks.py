@@ -3,9 +3,10 @@
 import zlib
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import numpy as np
+lazy from matplotlib.axes import Axes
 
 from gxsim.model.k8s.node_names import shorten_node_names
 from gxsim.report.capacity.devices import sum_devices
@@ -14,9 +15,6 @@ from gxsim.report.charts.bar_rows import Bar, BarRow, Key, count_lines, draw_row
 from gxsim.report.charts.canvas import Canvas, get_colour
 from gxsim.report.text.formatting import listed
 from gxsim.util.units import counted, human_bytes, human_cpu
-
-if TYPE_CHECKING:
-    from matplotlib.axes import Axes
 
 RESOURCES = (("CPU requests (cores)", 1000, human_cpu), ("Memory requests (GiB)", 2**30, human_bytes))
 NAMESPACE_COLOURS = ("answering", "warn", "good", "arrived", "waiting")  # "bad" is reserved for failures

@@ -1,22 +1,17 @@
 """Tabulate the difference between two placements."""
 
-from collections.abc import Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from gxsim.analysis.fit.placement.grouping import Grouping, GroupKind
 from gxsim.analysis.fit.placement.place import NODE_REQUESTS
-from gxsim.analysis.fit.placement.totals import GroupChange, NodeCharges
+from gxsim.analysis.fit.placement.totals import NodeCharges
 from gxsim.analysis.fit.placement.totals_change import join_totals
 from gxsim.analysis.questions.comparison.moves import MOVES, MoveRow
 from gxsim.model.base.table import Table
-from gxsim.report.capacity.group_cells import GridColumn
 from gxsim.report.capacity.totals_change import TotalsChange, change_grid, format_change
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone
 from gxsim.report.text.table_drawing import draw_table
-
-if TYPE_CHECKING:
-    from gxsim.analysis.questions.comparison.placement_diff import Difference
+lazy from gxsim.analysis.questions.comparison.placement_diff import Difference
 
 
 def moves_grids(moves: Table[MoveRow], name: str = MOVES.name) -> list[Grid]:
@@ -37,19 +32,14 @@ def totals_by_node_grid(difference: Difference) -> Grid:
     final, by_node = difference.final_state, Grouping(GroupKind.NODE)
     changes = join_totals(*(NodeCharges(placed).tabulate(by_node) for placed in (final.before, final.after)))
     failures = {row.node_lost: (row.old_pending, row.new_pending) for row in difference.survival.records()}
-
-    def list_pending(nodes: Sequence[GroupChange]) -> list[GridColumn]:
-        cells = []
-        for node in nodes:
-            old, new = failures.get(node.group, (None, None))
-            is_removed = node.group in final.before.state.node_index.keys() - final.state.node_index.keys()
-            cells.append(
-                Cell("removed") if is_removed else Cell(format_change(old, new), change_tone((old or 0) - (new or 0)))
-            )
-        meaning = "not counting pods tied to the node, as by a local volume"
-        return [(Heading("Pending if down", numeric=True, meaning=meaning), cells)]
-
-    grid = change_grid(TotalsChange(changes, by_node, final.when), None, list_pending)
+    removed = final.before.state.node_index.keys() - final.state.node_index.keys()
+    change, cells = TotalsChange(changes, by_node, final.when), []
+    for node in change.list_groups():
+        old, new = failures.get(node.group, (None, None))
+        pending = Cell(format_change(old, new), change_tone((old or 0) - (new or 0)))
+        cells.append(Cell("removed") if node.group in removed else pending)
+    meaning = "not counting pods tied to the node, as by a local volume"
+    grid = change_grid(change, None, [(Heading("Pending if down", numeric=True, meaning=meaning), cells)])
     return replace(grid, name=NODE_REQUESTS.name, title="Nodes", legend="")
 
 

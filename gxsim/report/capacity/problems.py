@@ -72,11 +72,8 @@ def title_pending(pending: PendingPods) -> str:
     if not pending.lost:
         return f"{subject} {plural(count, 'is', 'are')} Pending"
     verb = "fail" if pending.nodes[1:] and not pending.zone else "fails"
-    return Sentence(f"{subject} {plural(count, 'stays', 'stay')} Pending if ", name_failure(pending), f" {verb}")
-
-
-def name_failure(pending: PendingPods) -> Sentence:
-    return Sentence(NamedNode(pending.lost) if len(pending.nodes) == 1 and not pending.zone else pending.lost)
+    failure = NamedNode(pending.lost) if len(pending.nodes) == 1 and not pending.zone else pending.lost
+    return Sentence(f"{subject} {plural(count, 'stays', 'stay')} Pending if ", failure, f" {verb}")
 
 
 def explain_pending(pending: PendingPods) -> str:

@@ -1,6 +1,6 @@
 """Show the table ``totals_change``: each group before and after, side by side."""
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import groupby
 from typing import Any, NamedTuple
@@ -134,13 +134,11 @@ def with_totals_change(answer: Answer, result: CapacityTotals) -> Answer:
 
 
 def change_grid(
-    change: TotalsChange,
-    max_groups: int | None = MAX_SCREEN_GROUPS,
-    more_columns: Callable[[Sequence[GroupChange]], Sequence[GridColumn]] | None = None,
+    change: TotalsChange, max_groups: int | None = MAX_SCREEN_GROUPS, more_columns: Sequence[GridColumn] = ()
 ) -> Grid:
     """Tabulate each group before and after. No screen cuts the rows of what is down or Pending."""
     groups = change.list_groups(None if current_name_lists().min_names else max_groups)
-    columns = [*_list_columns(change, groups), *(more_columns(groups) if more_columns else ())]
+    columns = [*_list_columns(change, groups), *more_columns]
     title = f"{title_of(change.grouping)} {change.when}"
     grid = build_group_grid(TOTALS_CHANGE.name, title, change.grouping, groups, columns, moment=change.when)
     return replace(grid, min_rows=len(groups) if max_groups else 0)

@@ -114,11 +114,8 @@ def _label(name: str, group: TotalsRow, kind: GroupKind) -> str:
 
 def _build_amount_row(label: str, group: TotalsRow, amount: str, unit: int) -> BarRow:
     amounts = group.get_amounts(amount)
-    allocatable, requested, used = (
-        (amounts.allocatable or 0) / unit,
-        amounts.requests / unit,
-        (amounts.usage or 0) / unit,
-    )
+    allocatable, requested = (amounts.allocatable or 0) / unit, amounts.requests / unit
+    used = (amounts.usage or 0) / unit
     bars = [Bar(requested, allocatable, FREE), Bar(0, requested, _choose_key(group)), Bar(0, used, USED, USED_HEIGHT)]
     if allocatable:
         text = f"{requested / allocatable:.0%} of {_format_number(allocatable)}"

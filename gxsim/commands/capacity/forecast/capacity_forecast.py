@@ -45,11 +45,6 @@ class CapacityForecast:
         return max(self.demand.verdict, derive_verdict(is_at_risk=is_at_risk, has_warnings=bool(self.replica_floors)))
 
     @property
-    def first_month(self) -> int | None:
-        """The first month in which the demand passes a limit without the plan; None beyond the horizon."""
-        return self.demand.first_month
-
-    @property
     def tables(self) -> Mapping[str, AnyTable]:
         return {**self.demand.tables, **tables_by_name(*filter(None, [self.pinned_outages]))}
 

@@ -49,20 +49,12 @@ from gxsim.simulation.storage.assumptions import (
 from gxsim.simulation.storage.estimates import check_statements
 from gxsim.simulation.storage.etcd_quota import unread_quota_notes
 from gxsim.simulation.storage.failing_services import find_full_disk_outages
-from gxsim.simulation.storage.forecast import (
-    QUANTILES,
-    Forecast,
-    restart_times_by_pvc,
-)
+from gxsim.simulation.storage.forecast import QUANTILES, Forecast, restart_times_by_pvc
 from gxsim.simulation.storage.growth_drivers import RandomDraws, traffic_growths
 from gxsim.simulation.storage.plan import has_storage_growth
 from gxsim.simulation.storage.replica_disks import ReplicaDisks
 from gxsim.simulation.storage.retention import find_shorter_retentions
-from gxsim.simulation.storage.rpo_rto import (
-    compute_exposures,
-    find_double_disk_failures,
-    repair_notes,
-)
+from gxsim.simulation.storage.rpo_rto import compute_exposures, find_double_disk_failures, repair_notes
 from gxsim.util.rng import Streams
 
 

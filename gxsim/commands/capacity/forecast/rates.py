@@ -45,12 +45,8 @@ class GrowthRate:
         return math.log1p(self.percent / 100) * PERIODS_PER_MONTH[self.period]
 
     def factor(self, month: int) -> float:
-        """Return the multiple of today's demand in *month*, rounded as in ``grow``."""
+        """Return the multiple of today's demand in *month*, rounded as in ``format_growth``."""
         return round(math.exp(min(month * self.monthly_log, math.log(MAX_FACTOR))), 6)
-
-    def grow(self, month: int) -> str:
-        """Format the total growth until *month* as a value of ``--growth`` in ``size``."""
-        return format_growth(self.name, self.factor(month))
 
 
 class RateRange(NamedTuple):

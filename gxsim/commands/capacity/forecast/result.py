@@ -342,8 +342,8 @@ class StorageForecast(CommandResult):
         if not self.trends.reached:
             return self.has_only_trends or (bool(self.trends.near) and not self._has_configured_limit)
         others = [float(self.levels.dates[FULL, row, P50]) for row in find_filling(self.levels)]
-        if self.capacity and self.capacity.first_month is not None:
-            others.append((self.start.lead_months + self.capacity.first_month) * MONTH_DAYS)
+        if self.capacity and (month := self.capacity.demand.first_month) is not None:
+            others.append((self.start.lead_months + month) * MONTH_DAYS)
         return self.trends.reached[0].days[1] <= min(others, default=np.inf)
 
     @property

@@ -16,8 +16,6 @@ from gxsim.analysis.fit.placement.place import Placed
 from gxsim.analysis.fit.utilisation.extrapolation import CapacityRange
 from gxsim.analysis.fit.utilisation.meter import LoadMeter, find_ready_pods
 from gxsim.analysis.fixes.edits.load import LoadScope
-from gxsim.analysis.fixes.remediation.proposal import Proposal
-from gxsim.analysis.fixes.remediation.propose import propose_for_overload
 from gxsim.analysis.fixes.remediation.volume_growth import describe_operator_resize, propose_larger_volume
 from gxsim.commands.capacity.forecast.growth import single_node_failures
 from gxsim.commands.capacity.forecast.measured_load import (
@@ -55,6 +53,7 @@ from gxsim.simulation.storage.volume_expansion import VolumeExpansion, find_expa
 from gxsim.simulation.storage.volume_locations import find_volume_locations
 from gxsim.util.kernels.trend import Trend, fit_trend
 from gxsim.util.units import Quantity, listed
+lazy from gxsim.analysis.capacity.load.load_headroom import find_load_limits
 
 # Assumed: data accumulates, but memory and load change with each release. A week of them tells about a quarter.
 REACH_PER_DAY = 13
@@ -131,11 +130,6 @@ class TrendLimit:
     size_field: SizeField | None = None  # of a PVC that an operator sizes
     small_disks: tuple[SmallDisk, ...] = ()  # those under its replicas that cannot take twice its size
     has_unchecked_disks: bool = False  # its replicas are on Longhorn's disks, which the input lacks
-
-    @property
-    def proposal(self) -> Proposal | None:
-        """The fix for the overload, if this is a load limit."""
-        return propose_for_overload(self.cause) if self.cause else None
 
     @property
     def ceiling_bytes(self) -> float:
@@ -465,8 +459,6 @@ def _from_busy_time(trend: Trend) -> Trend:
 
 def _search_limits(today: Placed, scope: LoadScope, trend: Trend | None, budget: WorkBudget) -> Iterator[TrendLimit]:
     """Yield the load in *scope* that overloads a workload, and the lower one at N-1 if the load grows."""
-    from gxsim.analysis.capacity.load.load_headroom import find_load_limits  # start-up time
-
     failures = single_node_failures(today) if trend and trend.is_growing else None
     load = find_load_limits(today, failures, scope, budget=budget, with_zones=False)
     if load is None:

@@ -5,8 +5,6 @@ from dataclasses import dataclass
 from typing import Annotated, NamedTuple
 
 from gxsim.analysis.capacity.copies.free_capacity import SEARCH_LIMIT
-from gxsim.analysis.fixes.remediation.proposal import Proposal
-from gxsim.analysis.fixes.remediation.propose import propose_control_plane
 from gxsim.model.base.table import Row
 from gxsim.simulation.reasons.reason import Reason
 
@@ -90,11 +88,9 @@ class Fits(NamedTuple):
         return bool(self.n_minus_1 and self.n_minus_1.count and not self.pending) or self.now.is_quota
 
     @property
-    def control_plane_fix(self) -> Proposal | None:
-        """The fix for the ``fatal_failure``, if that takes down the control plane."""
-        if self.fatal_failure and self.fatal_failure.losses_of_control_plane:
-            return propose_control_plane()
-        return None
+    def loses_control_plane(self) -> bool:
+        """True if the ``fatal_failure`` takes down the control plane."""
+        return bool(self.fatal_failure and self.fatal_failure.losses_of_control_plane)
 
 
 def stops_scheduling(fit: HeadroomRow) -> bool:

@@ -35,6 +35,7 @@ from gxsim.analysis.fixes.advice.candidate import TrialFinding, draft_fix
 from gxsim.analysis.fixes.advice.question import ChangedCluster, Question, TrialReply
 from gxsim.analysis.fixes.advice.try_fix import try_fix
 from gxsim.analysis.fixes.edits.load import LoadScope
+from gxsim.analysis.fixes.remediation.propose import propose_control_plane
 from gxsim.analysis.inputs.gap_needs import list_gap_needs
 from gxsim.commands.capacity.headroom.result import FITS, Headroom, HeadroomConcern
 from gxsim.commands.capacity.headroom.shapes import MAX_EXTRA_NODES, SMALLEST, ExtraNodeRow
@@ -47,6 +48,7 @@ from gxsim.model.k8s.names import is_in_namespace
 from gxsim.simulation.reasons import brief_text
 from gxsim.util.sentences import Command, NamedNode, Option, Sentence, gxsim_command
 from gxsim.util.units import counted, listed
+lazy from gxsim.analysis.capacity.load.load_headroom import find_load_limits
 lazy from gxsim.commands.capacity.headroom.load_findings import build_load_finding, falls_short, refer_to_size
 
 MAX_NAMES = 3
@@ -126,8 +128,6 @@ def _ask_again(result: Headroom, question: HeadroomQuestion, changed: ChangedClu
     placed = question.place(changed.case)
     tables: list[AnyTable] = [measure_pending_again(placed.state, placed.case.profile, changed.findings)]
     if of_load:
-        from gxsim.analysis.capacity.load.load_headroom import find_load_limits  # start-up time
-
         load = find_load_limits(placed, None, LoadScope(result.namespace), with_zones=False, is_brief=True)
         tables += [load.table] if load else []
     return TrialReply(tables_by_name(*tables))
@@ -136,8 +136,8 @@ def _ask_again(result: Headroom, question: HeadroomQuestion, changed: ChangedClu
 def list_findings(result: Headroom, question: HeadroomQuestion) -> Iterator[TrialFinding]:
     """Yield what a change of the cluster may end besides Pending pods, worst first."""
     state, fits = question.placed.state, result.main_fits
-    if proposal := fits.control_plane_fix:
-        candidate = draft_fix(proposal, state.cluster)
+    if fits.loses_control_plane:
+        candidate = draft_fix(propose_control_plane(), state.cluster)
         yield _build_count_finding(HeadroomConcern.FATAL_FAILURE, N_MINUS_1, [candidate])
     if result.lacks_capacity or question.buys:
         is_for_failure = bool(result.by_requests.now.count and result.by_requests.n_minus_1 and not question.buys)
@@ -217,18 +217,15 @@ def _advise_on_counts(result: Headroom) -> Iterator[Fix]:
         command = gxsim_command("size", Option("--survive", "node"), *options)
         concern = HeadroomConcern.UNHELPED if result.helped_instead else Concern.NODE_FAILURE
         yield _to_do(concern, "Find the nodes to add, unless the pods may wait.", command)
-    if fits.fatal_failure and not fits.control_plane_fix:
+    if fits.fatal_failure and not fits.loses_control_plane:
         text = "Keep the admission webhook up in a node failure. The command below tries fixes for it."
         yield _to_do(HeadroomConcern.FATAL_FAILURE, text, gxsim_command("survive", Option("--advise")))
     if fits.now.is_quota and not fits.now.count:
         yield _to_do(HeadroomConcern.QUOTA, f"Raise {fits.now.quota_resources} in the ResourceQuota {fits.now.quota}.")
     if result.capped_hpas:
         command = gxsim_command("size", Option("--max-replicas"), *options)
-        yield _to_do(
-            HeadroomConcern.CAPPED_HPAS,
-            "Lower maxReplicas, or add the nodes and quota that the command below finds.",
-            command,
-        )
+        text = "Lower maxReplicas, or add the nodes and quota that the command below finds."
+        yield _to_do(HeadroomConcern.CAPPED_HPAS, text, command)
     if result.reserves.missed:
         yield _to_do(Concern.RESERVE, "Find the nodes that keep the reserve.", gxsim_command("size", *options))
     if VOLUMES in result.exhausted_measures:

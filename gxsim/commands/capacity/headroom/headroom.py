@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING, cast
+from typing import cast
 
 import numpy as np
 
@@ -138,9 +138,12 @@ from gxsim.simulation.results.nodes import has_disk_size
 from gxsim.simulation.results.overloads import Resource
 from gxsim.util.sentences import Option
 from gxsim.util.units import counted, listed
-
-if TYPE_CHECKING:
-    from gxsim.analysis.failures.targets.suite import Suite, SuiteInput
+lazy from gxsim.analysis.capacity.load.load_headroom import find_load_limits
+lazy from gxsim.analysis.capacity.load_relief import find_throttled_container
+lazy from gxsim.analysis.capacity.reserves import Reserves
+lazy from gxsim.analysis.failures.targets.suite import Suite, SuiteInput, resolve_suite, with_suite
+lazy from gxsim.analysis.fixes.edits.grown_case import grow_case
+lazy from gxsim.commands.capacity.headroom import fixes
 
 CLOUD_HAS_CAPACITY = Note(
     category=ASSUMED,
@@ -280,8 +283,6 @@ def headroom(
     added, raised_quotas, is_load_changed = None, None, bool(case.cluster.load)
     today = case if growth else None
     if growth:
-        from gxsim.analysis.fixes.edits.grown_case import grow_case  # start-up time
-
         # The pods that a quota rejects today would be the first to use the higher quota that growth needs.
         raised_quotas = raise_rejecting_quotas(case)
         case, added = grow_case(raised_quotas.case, [str(text) for text in as_list(growth)])
@@ -392,8 +393,6 @@ def headroom(
     )
 
     def find_fixes() -> list[Fix]:
-        from gxsim.commands.capacity.headroom import fixes  # start-up time
-
         question = fixes.HeadroomQuestion(given, placed, ask, lambda changed: place(settle(changed)), bool(buy))
         return fixes.find_fixes(answer, question)
 
@@ -411,8 +410,6 @@ def _find_throttled(answer: Headroom, placed: Placed) -> Container | None:
     cause = answer.first_limit.limit.overloaded[0].cause if answer.first_limit else None
     if cause is None or cause.workload is None or cause.resource is not Resource.CPU_LIMIT:
         return None
-    from gxsim.analysis.capacity.load_relief import find_throttled_container  # start-up time
-
     demand = get_demand(placed.state, placed.case.model.usage)
     row = demand.rows.get(cause.workload.key)
     shares = {} if row is None else demand.entries[row].container_shares
@@ -423,15 +420,11 @@ def _add_suite(case: Case, suite: SuiteInput) -> tuple[Case, Suite | None]:
     """Return *case* with *suite*, whose exceptions then apply to its gaps, and all its Suites as one."""
     if not (suite or case.suites):
         return case, None
-    from gxsim.analysis.failures.targets.suite import resolve_suite, with_suite  # start-up time
-
     policy = resolve_suite(case, suite)
     return with_suite(case, policy), policy
 
 
 def _check_reserves(placed: Placed, suite: Suite) -> ReserveCheck:
-    from gxsim.analysis.capacity.reserves import Reserves  # start-up time
-
     return Reserves.from_suite(suite).check(reschedule_stranded_pods(placed.state, placed.case.profile))
 
 
@@ -456,8 +449,6 @@ def _find_load(
     has_rates = has_requests(model) or any(ledger.rate for ledger in model.ledgers)
     if not (coverage > MIN_COVERAGE or is_asked or state.cluster.load or has_rates):
         return None, coverage
-    from gxsim.analysis.capacity.load.load_headroom import find_load_limits  # start-up time
-
     placed = replace(placed, state=state)
     return find_load_limits(placed, failures, scope, with_table=True, suite=suite, is_brief=is_brief), coverage
 

@@ -4,7 +4,7 @@ import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
-from typing import TYPE_CHECKING, Annotated, NamedTuple
+from typing import Annotated, NamedTuple
 
 import numpy as np
 from msgspec import structs
@@ -26,13 +26,6 @@ from gxsim.analysis.fit.placement.memory_pressure import FullNode
 from gxsim.analysis.fit.placement.pool_table import POOLS, PoolTotalsRow, RequestedShare
 from gxsim.analysis.fit.placement.reserves import ReserveCheck
 from gxsim.analysis.fit.placement.resource_measures import USAGE, VOLUMES, ResourceMeasure, compute_free_resources
-from gxsim.analysis.fit.placement.storage_requests import (
-    STORAGE_BY_CLASS,
-    STORAGE_REQUESTS,
-    StorageClassRow,
-    StorageRequestRow,
-)
-from gxsim.analysis.fit.placement.storage_supply import STORAGE_SUPPLY, SupplyRow
 from gxsim.analysis.fit.placement.totals import TOTALS, CapacityTotals, TotalsRow
 from gxsim.analysis.fit.placement.unschedulable import explain_denial
 from gxsim.analysis.fixes.edits.demand_growth import AddedDemand
@@ -60,9 +53,7 @@ from gxsim.simulation.reasons.pools import refusal_reason
 from gxsim.simulation.results.nodes import has_disk_size
 from gxsim.simulation.results.overloads import Bottleneck
 from gxsim.util.sentences import Option
-
-if TYPE_CHECKING:
-    from gxsim.analysis.questions.latency.highest_load import ObjectiveLimit
+lazy from gxsim.analysis.questions.latency.highest_load import ObjectiveLimit
 
 MEASURES, QUOTA = ("requests", "limits", USAGE, VOLUMES), "quota"
 PREEMPTION, POOL_LIMITS = "preemption", "pool-limits"
@@ -165,8 +156,8 @@ class Headroom(CommandResult):
         Capacity, requests, usage and cost by pool, or by the groups that ``by`` names.
     totals_by_pool : Table
         The requested share of each node pool, with all nodes up and with its worst node down.
-    storage_requests, storage_by_class, storage_supply : Table
-        What PVCs request by group, each StorageClass beside its supply, and each disk or pool of the cluster's own.
+    capacity : CapacityTotals
+        The ``totals``, and the tables on storage.
     shapes : Table
         Additional copies that fit with one more node of each shape.
     autoscalers : Table
@@ -248,18 +239,6 @@ class Headroom(CommandResult):
     @property
     def totals(self) -> Table[TotalsRow]:
         return self.capacity.totals if self.capacity else TOTALS.build(())
-
-    @property
-    def storage_requests(self) -> Table[StorageRequestRow]:
-        return self.capacity.storage_requests if self.capacity else STORAGE_REQUESTS.build(())
-
-    @property
-    def storage_by_class(self) -> Table[StorageClassRow]:
-        return self.capacity.storage_by_class if self.capacity else STORAGE_BY_CLASS.build(())
-
-    @property
-    def storage_supply(self) -> Table[SupplyRow]:
-        return self.capacity.storage_supply if self.capacity else STORAGE_SUPPLY.build(())
 
     @property
     def harm(self) -> Verdict:
@@ -351,7 +330,8 @@ class Headroom(CommandResult):
     @property
     def tables(self) -> Mapping[str, AnyTable]:
         load = (self.load.table, self.load.limits_table, self.load.outages_table) if self.load else ()
-        storage = self.storage_requests, self.storage_by_class, self.storage_supply
+        capacity = self.capacity
+        storage = (capacity.storage_requests, capacity.storage_by_class, capacity.storage_supply) if capacity else ()
         return {**super(Headroom, self).tables, **tables_by_name(*load, self.totals, *storage)}
 
     def fits_by(self, measure: str) -> Fits | None:
@@ -512,9 +492,8 @@ def build_node_table(
     Capacity by usage is None for a node on which no pod has known usage. *now* is the current capacity by requests.
     """
     bound = state.pod_active & (state.pod_node != PENDING)
-    unknown = set(state.pod_node[bound].tolist()) - set(
-        state.pod_node[bound & has_pod_usage(state, model.usage)].tolist()
-    )
+    measured = bound & has_pod_usage(state, model.usage)
+    unknown = set(state.pod_node[bound].tolist()) - set(state.pod_node[measured].tolist())
     free_amounts = {measure.name: compute_free_resources(state, measure) for measure in measures}
     has_size, rows = has_disk_size(state), []
 

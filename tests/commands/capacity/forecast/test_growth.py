@@ -8,7 +8,7 @@ import pytest
 
 import gxsim
 from gxsim.commands.capacity.forecast.forecast import forecast
-from gxsim.commands.capacity.forecast.rates import parse_rate_range
+from gxsim.commands.capacity.forecast.rates import format_growth, parse_rate_range
 from gxsim.commands.report.render import render
 from gxsim.errors import ScenarioError
 from gxsim.report.common.scheduler_reasons import short_limits
@@ -117,7 +117,8 @@ def test_growth_is_plotted_without_a_model(tmp_path: Path) -> None:
     [("3%/month", 2, "6.09%"), ("10%/year", 12, "10%"), ("1%/week", 1, "4.4216%"), ("shop=5%/month", 0, "shop=0%")],
 )
 def test_growth_compounds(text: str, month: int, grow: str) -> None:
-    assert parse_rate_range(text).likely.grow(month) == grow
+    rate = parse_rate_range(text).likely
+    assert format_growth(rate.name, rate.factor(month)) == grow
 
 
 @pytest.mark.parametrize("text", ["", "3%", "3/month", "3%/day", "-3%/month", "500%/week"])

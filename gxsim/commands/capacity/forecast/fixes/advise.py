@@ -11,13 +11,10 @@ from datetime import date
 import numpy as np
 
 from gxsim.analysis.base.change import Change
-from gxsim.analysis.base.fix_table import (
-    Fix,
-    Label,
-    Measure,
-)
+from gxsim.analysis.base.fix_table import Fix, Label, Measure
 from gxsim.analysis.fixes.advice.candidate import TrialFinding
 from gxsim.analysis.fixes.remediation.fixes import Shorthand, to_change
+from gxsim.analysis.fixes.remediation.propose import propose_for_overload
 from gxsim.analysis.fixes.remediation.volume_growth import describe_operator_resize, propose_larger_volume
 from gxsim.commands.capacity.forecast.fixes.plan import advise_on_capacity, describe_history, load_option
 from gxsim.commands.capacity.forecast.fixes.subjects import Subject, disk_key, trend_key
@@ -122,7 +119,7 @@ class StorageAdviser:
             resizes.append(resize)
             if retention:
                 delays.append(_advise_on_retention(retention))
-        yield from self._try(resizes) if resizes else ()
+        yield from self._try(resizes)
         yield from delays
         if self._result.contradicted_growth:
             text = Sentence("If the write rate is right, add ", Option("--traffic"), ".")
@@ -146,12 +143,8 @@ class StorageAdviser:
         largest = replace(purchases[0], needed_bytes=max(purchase.needed_bytes for purchase in purchases))
         text, changes = self._describe_resize(largest, field)
         subjects = tuple(disk_key(purchase.row) for purchase in purchases)
-        return TrialFinding(
-            subjects,
-            (_measure_disk(largest.row),),
-            [Fix(Label.TO_DO, text, changes=tuple(changes))],
-            self._describe_gain,
-        )
+        candidate = Fix(Label.TO_DO, text, changes=tuple(changes))
+        return TrialFinding(subjects, (_measure_disk(largest.row),), [candidate], self._describe_gain)
 
     def _move_backups(self, name: str, filled: Sequence[TrialFinding]) -> Fix | None:
         """Return the tried move of the backups *name* off the disks that they have *filled*, if one then lasts."""
@@ -303,8 +296,8 @@ def _describe_resize(limits: Sequence[TrendLimit], needed_bytes: float, horizon_
 
 
 def _describe_relief(limit: TrendLimit, *, is_growing: bool) -> str:
-    if proposal := limit.proposal:
-        return Sentence(str(proposal), ".")
+    if limit.cause:
+        return Sentence(str(propose_for_overload(limit.cause)), ".")
     if limit.kind is LimitKind.NODE_MEMORY:
         return "Raise memory requests to what pods use, and add nodes for the pods that no longer fit."
     container = f" (container {limit.container})" if limit.container else ""

@@ -6,9 +6,6 @@ from collections import defaultdict
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum, auto
-from statistics import fmean
-
-from msgspec import Struct
 
 from gxsim.commands.capacity.forecast.dates import first_day_of
 from gxsim.commands.capacity.forecast.plan.steps import CapacityPlan, Cause, OffPeak, PlanStep, PoolMonth, StepKind
@@ -168,44 +165,13 @@ def _list_added_bills(plan: CapacityPlan) -> tuple[float, ...] | None:
     return tuple(bills)
 
 
-class BillPeriod(Struct, frozen=True, kw_only=True):
-    """The nodes of ``pool`` from the month ``first`` to ``last``, and their total ``cost``, or None if it is unknown.
-
-    The floor and the mean are None if the pool is billed at its peak.
-    """
-
-    first: int
-    last: int
-    pool: str
-    floor_nodes: int | None
-    mean_nodes: float | None
-    peak_nodes: int
-    cost: float | None
-
-
-def list_bill_periods(plan: CapacityPlan, period_months: int) -> list[BillPeriod]:
-    """Return the bill of each pool in periods of *period_months*. The last month of *plan* begins at its horizon."""
+def group_billed_months(plan: CapacityPlan, period_months: int) -> list[list[PoolMonth]]:
+    """Group the months of each pool into periods of *period_months*. The last month of *plan* begins at its horizon."""
     groups = defaultdict[tuple[int, str], list[PoolMonth]](list)
     for entry in plan.pool_months:
         if entry.month < plan.months:
             groups[entry.month // period_months, entry.pool].append(entry)
-    periods = []
-    for (_, pool), months in groups.items():
-        floors = [entry.floor_nodes for entry in months if entry.floor_nodes is not None]
-        costs = [entry.billed_per_month for entry in months if entry.billed_per_month is not None]
-        is_hourly = len(floors) == len(months)
-        periods.append(
-            BillPeriod(
-                first=months[0].month,
-                last=months[-1].month,
-                pool=pool,
-                floor_nodes=min(floors) if is_hourly else None,
-                mean_nodes=fmean(entry.mean_nodes or 0.0 for entry in months) if is_hourly else None,
-                peak_nodes=max(entry.nodes for entry in months),
-                cost=math.fsum(costs) if len(costs) == len(months) else None,
-            )
-        )
-    return periods
+    return list(groups.values())
 
 
 def bill_peaks_by_day(plan: CapacityPlan, plan_timeline: Callable[[DemandTimeline], CapacityPlan]) -> CapacityPlan:

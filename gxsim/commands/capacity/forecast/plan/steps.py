@@ -227,7 +227,6 @@ class PlanBudget(NamedTuple):
     monthly_cost: float | None
     monthly_currency: str
     bill: float | None = None
-    bill_currency: str = ""
 
 
 class OffPeak(NamedTuple):
@@ -432,7 +431,6 @@ class CapacityPlan:
             monthly_cost=round(math.fsum(running), 2) if is_running_known else None,
             monthly_currency=min(currencies) if is_running_known else "",
             bill=_sum_costs([entry.billed_per_month for entry in self.pool_months if entry.month < self.months]),
-            bill_currency=self.currency,
         )
 
     def find_order_day(self, step: PlanStep) -> date | None:

@@ -3,10 +3,11 @@
 import math
 from collections.abc import Iterator
 from datetime import UTC, date, datetime
+from statistics import fmean
 
 from gxsim.analysis.fit.placement.price_basis import describe_spot_fix
 from gxsim.commands.capacity.forecast.dates import ForecastStart, first_day_of
-from gxsim.commands.capacity.forecast.plan.spending import Spending, SpendingKind, list_bill_periods, list_spending
+from gxsim.commands.capacity.forecast.plan.spending import Spending, SpendingKind, group_billed_months, list_spending
 from gxsim.commands.capacity.forecast.plan.steps import POOL_MONTHS, CapacityPlan, PlanStep, StepKind
 from gxsim.commands.capacity.forecast.report.plan import MAX_ROWS
 from gxsim.commands.capacity.forecast.wording.steps import describe_failure, name_action
@@ -169,16 +170,20 @@ def describe_period(plan: CapacityPlan) -> str:
 def bill_grid(plan: CapacityPlan) -> Grid:
     """Tabulate the nodes and cost of each pool by quarter, or by longer periods if those are too many."""
     for months in (*PERIOD_MONTHS, plan.months):
-        periods = list_bill_periods(plan, months)
+        periods = group_billed_months(plan, months)
         if len(periods) <= MAX_ROWS:
             break
     has_prices = plan.budget.bill is not None
     rows = []
     for period in periods:
-        nodes = ["–", "–"] if period.mean_nodes is None else [str(period.floor_nodes), f"{period.mean_nodes:.1f}"]
-        cost = [format_money(period.cost, plan.currency)] if has_prices else []
-        when = _name_months(plan, period.first, period.last)
-        rows.append(row(when, period.pool, *nodes, str(period.peak_nodes), *cost))
+        floors = [entry.floor_nodes for entry in period if entry.floor_nodes is not None]
+        cells = ["–", "–"]  # if the pool is billed at its peak
+        if len(floors) == len(period):
+            cells = [str(min(floors)), f"{fmean(entry.mean_nodes or 0.0 for entry in period):.1f}"]
+        cells.append(str(max(entry.nodes for entry in period)))
+        if has_prices:
+            cells.append(format_money(math.fsum(entry.billed_per_month or 0.0 for entry in period), plan.currency))
+        rows.append(row(_name_months(plan, period[0].month, period[-1].month), period[0].pool, *cells))
     numbers = ["Fewest nodes (floor)", "Mean nodes", "Most nodes", *(["Cost of the period"] if has_prices else [])]
     columns = (
         Heading("When", keep_if_constant=True, wrapping=Wrapping.NEVER),

@@ -8,13 +8,13 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.commands.capacity.forecast.plan.storage import round_size
-from gxsim.commands.capacity.forecast.result import EXPOSURES, MOVES, SECOND_LOSSES, STATEMENTS, StorageForecast
+from gxsim.commands.capacity.forecast.result import EXPOSURES, SECOND_LOSSES, STATEMENTS, StorageForecast
 from gxsim.commands.capacity.forecast.urgency import SOON_DAYS, YEAR_DAYS
 from gxsim.commands.capacity.forecast.wording.times import describe_horizon, format_day
 from gxsim.model.base.notes import UNKNOWN
 from gxsim.report.text.formatting import approximate_duration, approximate_range, listed
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, heading, headings, row
-from gxsim.simulation.storage.byte_format import format_byte_range, format_bytes_like, format_decimal_bytes, format_size
+from gxsim.simulation.storage.byte_format import format_byte_range, format_bytes_like, format_size
 from gxsim.simulation.storage.estimates import StatementCheck
 from gxsim.simulation.storage.forecast import (
     ALERT_SHARE,
@@ -23,7 +23,6 @@ from gxsim.simulation.storage.forecast import (
     Forecast,
     LostStandby,
     Purchase,
-    VolumeMove,
     has_hard_limit,
 )
 from gxsim.simulation.storage.growth_drivers import DAY_S, TrafficGrowth
@@ -47,7 +46,6 @@ def storage_grids(result: StorageForecast, start: date | None) -> list[Grid]:
         _outages_grid(result),
         _standby_grid(result.lost_standbys, start),
         traffic_growth_grid(result.growth, from_traffic=result.from_traffic),
-        _moves_grid(result.moves),
         _recovery_grid(result.exposures, result.without_store),
         _second_failure_grid(result.second_losses, result.pairs_left_out),
         _statements_grid(result.statements),
@@ -74,11 +72,6 @@ def group_identical_volumes(levels: Forecast) -> list[list[int]]:
 def group_name(first: str, group: Sized) -> str:
     """Return the name of the *first* volume in a *group* of identical ones, with a count of the rest."""
     return first if len(group) == 1 else f"{first} and {len(group) - 1} more"
-
-
-def quantiles(values: NDArray) -> list[float]:
-    """Return the p10, p50 and p90 of *values*."""
-    return np.quantile(values, QUANTILES, method="inverted_cdf").tolist()
 
 
 def _urgency(levels: Forecast, index: int) -> tuple[float, ...]:
@@ -155,6 +148,8 @@ def _resize_grid(purchases: Sequence[Purchase], start: date | None) -> Grid:
     amounts = (Heading(title, True) for title in ("Resize by", "Size now", "Size needed"))
     columns = (Heading("Disk or PVC"), *amounts, Heading("Size is enforced"), Heading("Downtime", True))
     legend = f"These dates and sizes keep usage below {ALERT_SHARE:.0%} in 9 of 10 samples."
+    if any(purchase.move for purchase in purchases):
+        legend += f" A volume that cannot be expanded is copied at {format_byte_range(*COPY_RATE_BYTES)}/s."
     return Grid(name="purchases", title="Resizing", legend=legend, columns=columns, rows=rows)
 
 
@@ -216,24 +211,6 @@ def traffic_growth_grid(couplings: Sequence[TrafficGrowth], *, from_traffic: boo
     return Grid(name="growth_by_traffic", title="Growth by traffic", legend=legend, columns=columns, rows=tuple(rows))
 
 
-def _moves_grid(moves: Sequence[VolumeMove]) -> Grid:
-    """Tabulate the downtime of copying each volume that cannot be expanded to a larger one."""
-    groups = defaultdict(list)
-    for move in moves:
-        groups[str(move.level_bytes), move.restart_s].append(move)
-    rows = tuple(
-        row(
-            group_name(group[0].claim, group),
-            format_decimal_bytes(group[0].level_bytes),
-            _time_range(group[0].downtime_s),
-        )
-        for group in groups.values()
-    )
-    columns = (*headings(MOVES, "claim", "level_bytes"), Heading("Downtime", True))
-    legend = f"The pod is stopped while a year's data is copied at {format_byte_range(*COPY_RATE_BYTES)}/s."
-    return Grid(name=MOVES.name, title="Volumes that cannot be expanded", legend=legend, columns=columns, rows=rows)
-
-
 def _time_range(times_s: tuple[float, float]) -> str:
     return UNKNOWN if np.isnan(times_s).any() else approximate_range(times_s)
 
@@ -280,7 +257,7 @@ def _recovery_grid(exposures: Sequence[Exposure], without_store: Sequence[str]) 
 
 
 def _median_and_p90(times_s: NDArray) -> str:
-    _, median_s, p90_s = quantiles(times_s)
+    _, median_s, p90_s = np.quantile(times_s, QUANTILES, method="inverted_cdf").tolist()
     if not np.isfinite(median_s):
         return UNKNOWN if np.isnan(median_s) else "permanent"
     return f"{approximate_duration(median_s)} ({approximate_duration(p90_s)})" if p90_s else "none"

@@ -2,7 +2,6 @@
 
 import math
 from collections.abc import Iterator, Sequence
-from typing import TYPE_CHECKING
 
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.capacity.load.load_result import (
@@ -20,10 +19,9 @@ from gxsim.kube.demand.containers import long_running_containers
 from gxsim.model.k8s.pod import Container
 from gxsim.report.capacity.load import (
     DOMAINS,
-    bottleneck_cells,
     describe_interrupted,
     describe_stopped,
-    format_factor,
+    name_bottleneck,
     name_overloaded,
 )
 from gxsim.report.capacity.names import join_names, shared_namespace
@@ -32,9 +30,7 @@ from gxsim.report.text.grid import Cell, Grid, Heading, Wrapping, row
 from gxsim.simulation.results.overloads import Basis, Bottleneck, Resource, Shortage
 from gxsim.util.sentences import join_sentences
 from gxsim.util.units import human_cpu
-
-if TYPE_CHECKING:
-    from gxsim.analysis.questions.latency.highest_load import ObjectiveLimit
+lazy from gxsim.analysis.questions.latency.highest_load import ObjectiveLimit
 
 TITLES = {
     NOW: "Load that fits",
@@ -129,7 +125,8 @@ def summary_grid(result: Headroom, load: LoadLimits) -> Grid:
             which = "a different" if load.list_stops(situation) and limit.factor else "worst"
             name = f"{which} {DOMAINS[situation]} down"
         carried = Cell(_describe_load(load, situation), "bad" if limit.factor < 1 else "")
-        rows.append(row(name, carried, bottleneck_cells(limit)[1], _describe_pods(result, situation)))
+        bottleneck = name_bottleneck(limit.overloaded[0].bottleneck) if limit.overloaded else "–"
+        rows.append(row(name, carried, bottleneck, _describe_pods(result, situation)))
     titles = ("Situation", "Load that fits", "Limited by", f"More pods ({result.pod_size})")
     columns = tuple(Heading(title, keep_if_constant=True, wrapping=Wrapping.WORDS) for title in titles)
     return Grid(name=LOAD.name, title="What fits", columns=columns, rows=tuple(rows), min_rows=len(rows))
@@ -176,7 +173,9 @@ def name_cause(cause: Shortage) -> str:
 
 
 def format_full_at(full_at: FullAt) -> str:
-    return f">{full_at.factor:g}x" if full_at.is_lower_bound else format_factor(full_at)
+    if full_at.is_lower_bound:
+        return f">{full_at.factor:g}x"
+    return f"{full_at.factor:g}x" if full_at.factor else "none"
 
 
 def format_used(limit: LimitRow) -> str:

@@ -48,10 +48,8 @@ def list_problems(result: Headroom, fixes: list[Fix]) -> list[CapacityProblem]:
 
 def _list_control_plane_problems(result: Headroom) -> Iterator[CapacityProblem]:
     if stopped := result.stopped_component:
-        title, lead = (
-            "The control plane: down now",
-            f"No new pod starts until {stopped.object} is repaired. After that:",
-        )
+        title = "The control plane: down now"
+        lead = f"No new pod starts until {stopped.object} is repaired. After that:"
         yield CapacityProblem((HeadroomConcern.BROKEN_CONTROL_PLANE,), Verdict.DEGRADED, title, f"{stopped}.", lead)
 
 

@@ -75,7 +75,7 @@ def test_the_plan_holds_when_it_is_replayed(tmp_path, record_property):
         case = gxsim.load(b.write_list(tmp_path / f"{seed}.json", random_cluster(rng)))
         rate, month = f"{rng.randint(6, 12)}%/month", rng.randint(1, MONTHS)
         plan = gxsim.forecast(case, growth=rate, horizon_days=366).pod_growth.plan
-        question = {"growth": plan.rate.grow(month), "survive": "node"}
+        question = {"growth": plan.timeline.growth_until(month), "survive": "node"}
         bought = plan.count_nodes(month) - plan.nodes_today
         buying += bought > 0
 
