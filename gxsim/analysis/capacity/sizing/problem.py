@@ -850,7 +850,6 @@ def _build_probe(offers: Offers, stuck: Collection[str]) -> _Probe:
         subject=subject,
         reason=reason,
         first=True,
-        code=NoteCode.SKIPPED_PODS,
         no_gap=NoGap.NOT_ASKED,
     )
     unplaceable = sorted({pod_workload_key(state, pod) for pod in rows if pod not in gated})
