@@ -7,7 +7,7 @@ any node lacks memory at the peak.
 
 import math
 from collections import Counter
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence
 from functools import cache, partial
 from itertools import batched, compress
 from typing import NamedTuple
@@ -33,7 +33,7 @@ from gxsim.analysis.fit.packing.groups import Floats, PackingProblem
 from gxsim.analysis.fit.placement.movable import find_removable_nodes
 from gxsim.analysis.fit.placement.starved_pods import find_cpu_shortages
 from gxsim.analysis.fit.sampling import FailureTolerance
-from gxsim.analysis.fixes.edits.edits import join_edits, parse_edits
+from gxsim.analysis.fixes.edits.edits import join_removals, parse_edits
 from gxsim.analysis.fixes.edits.revisions import Revision
 from gxsim.analysis.inputs.input_summary import rejected_pods_table
 from gxsim.analysis.questions.drain.node_removal import (
@@ -50,6 +50,7 @@ from gxsim.kube.state.selection import pods_on_nodes
 from gxsim.kube.state.usage import find_worst_overuse
 from gxsim.loader.case import Case
 from gxsim.model.k8s.denial import Denial
+from gxsim.model.k8s.node import HOSTNAME
 from gxsim.simulation.reasons import Reason
 from gxsim.util.progress import SIMULATE, step
 
@@ -183,6 +184,13 @@ def _is_heterogeneous(state: ClusterState, nodes: Sequence[int], costs: Floats) 
     return len({(costs[node], state.allocatable[node].tobytes()) for node in nodes}) > 1
 
 
+def _find_kind(state: ClusterState, row: int) -> Hashable:
+    """Return what the scheduler sees of a node, apart from its name and its pods."""
+    node = state.nodes[row]
+    labels = frozenset(label for label in node.labels.items() if label[0] != HOSTNAME)
+    return state.allocatable[row].tobytes(), node.taints, labels
+
+
 def _try_packed_nodes(plan: RemovalPlan, search: RemovalSearch, packings: ConsolidationSearch) -> RemovalPlan:
     """Retry the removal *search* on the nodes that bin packing frees. Return the better of its result and *plan*."""
     for _ in search.remove_nodes(plan.packed or packings.removed, packings.bound):
@@ -206,6 +214,9 @@ class RemovalSearch:
 
     Without *simulates*, the nodes are drained together in the end, which places their pods differently and is costly.
     The search then leaves more slack in each failure that has once left pods Pending, and checks those failures first.
+
+    A large cluster is searched in batches. Once a whole batch has to stay, the next ones skip a node if an emptier one
+    of its kind has left pods Pending. Otherwise each node of a full cluster would cost a copy of the state.
     """
 
     def __init__(
@@ -229,6 +240,8 @@ class RemovalSearch:
         self.case, self.costs, self.survive, self.ignored = case, costs, survive, ignored
         self.removed: list[int] = []
         self.checkpoints = {0: state}  # by the number of removed nodes
+        self._batch_size = 1
+        self._is_stalled = False  # the last batch has removed no node
         self.shortage: PendingPods | None = None
         self._describe_rejection, self.blocker = cache(_ReplacementAdmission(state).describe_rejection), ""
         self._next_pods = explain_next_pods(state, case.profile)
@@ -254,10 +267,13 @@ class RemovalSearch:
         load = (state.requested / np.maximum(state.allocatable, 1))[:, [CPU, MEMORY]].max(axis=1)
         with_jobs = {state.node_index[name] for name in find_running_jobs(state, state.node_index)}
         ordered = sorted(nodes, key=lambda node: (-self.costs[node], node in with_jobs, load[node], -node))
-        for batch in batched(ordered, max(1, len(nodes) // MAX_CHECKPOINTS), strict=False):
+        # The batches never shrink, because a check of the whole cluster costs as much when few removals are repeated.
+        self._batch_size, self._is_stalled = max(self._batch_size, len(nodes) // MAX_CHECKPOINTS), False
+        for batch in batched(ordered, self._batch_size, strict=False):
             count = len(self.removed)
             after = self._remove_batch(batch, max_saved)
             self.checkpoints[len(self.removed)] = after
+            self._is_stalled = len(self.removed) == count
             yield from self.removed[count:]
 
     def _remove_batch(self, nodes: Sequence[int], max_saved: float) -> ClusterState:
@@ -277,16 +293,21 @@ class RemovalSearch:
         """Return the state without those of *nodes* that can go. Provisional removals skip whole-cluster checks."""
         survive = FailureTolerance() if is_provisional else self.survive
         state, costs, removed, profile = self.state, self.costs, self.removed, self.case.profile
+        needed_kinds = set[Hashable]()
         for node in nodes:
             if self.saved + costs[node] > max_saved * COST_ROUNDING or not can_be_emptied(state, node):
                 continue
             if blocker := self._unsafe.get(node) or self._describe_rejection(node):
                 self.blocker = blocker
                 continue
+            kind = _find_kind(state, node)
+            if self._is_stalled and kind in needed_kinds:
+                continue
             drained = FitChecker(state, profile, NodeDisruption.DRAIN).reschedule([node])
             after = _delete_node(drained.state, node)
             if failure := self._find_shortage(after, survive):
                 self.shortage = self.shortage or failure
+                needed_kinds.add(kind)
                 continue
             if miss := self._guard.find_miss(after):
                 self.blocker = miss.describe_miss()
@@ -409,9 +430,9 @@ class RemovalSearch:
         if revision is None:
             if obstacle := self._screen(self.checkpoints[count], has_capacity=True):
                 return obstacle
-            edits = parse_edits({"remove_node": [self.checkpoints[0].nodes[node].name for node in nodes]})
+            names = [self.checkpoints[0].nodes[node].name for node in nodes]
             first = Revision.first(self.case, known_state=self.checkpoints[0])
-            revision = first.apply_edits([join_edits("remove nodes", edits)])
+            revision = first.apply_edits([join_removals("remove nodes", names)])
             if damage := _describe_drain_damage(revision):
                 return damage
         assert self._verifier is not None

@@ -193,6 +193,11 @@ def join_edits(name: str, edits: Sequence[Edit]) -> Edit:
     return Edit(name=name, apply=partial(apply_in_turn, [edit.apply for edit in edits]))
 
 
+def join_removals(name: str, nodes: Collection[str]) -> Edit:
+    """Return one edit that removes the existing *nodes*. Unlike ``join_edits``, it reads the documents only once."""
+    return Edit(name=name, apply=partial(_without_nodes, frozenset(nodes)))
+
+
 def next_edit(pending: Sequence[Edit], documents: Documents) -> tuple[Edit, list[Edit]]:
     """Return the next of the *pending* edits to apply to *documents*, and the remaining ones.
 

@@ -20,7 +20,7 @@ from gxsim.analysis.capacity.sizing.verification import SavingsVerifier
 from gxsim.analysis.fit.checker import find_shortage
 from gxsim.analysis.fit.placement.cost import is_spot_at_list_price, summarise_cost
 from gxsim.analysis.fit.sampling import FailureTolerance
-from gxsim.analysis.fixes.edits.edits import join_edits, parse_edits
+from gxsim.analysis.fixes.edits.edits import join_edits, join_removals, parse_edits
 from gxsim.analysis.fixes.edits.revisions import Revision
 from gxsim.analysis.inputs.edit import Documents, Edit
 from gxsim.analysis.questions.drain.blockers import LOST_VOTER, LOST_WEBHOOK
@@ -232,7 +232,7 @@ def _try_removing_nodes(
             return
         description = f"remove {counted(len(names), 'node')} ({listed(names, 3)})"
         changes = [Change("remove_node", name) for name in names]
-        swap = NodeReplacement(original, original.apply_edits([join_edits(description, parse_edits(changes))]), later)
+        swap = NodeReplacement(original, original.apply_edits([join_removals(description, names)]), later)
         yield (trial := _evaluate_replacement(verifier, swap, description, changes, survive=survive, shown=command))
         if isinstance(trial, Recommendation) or trial.verdict != HARMS:
             return

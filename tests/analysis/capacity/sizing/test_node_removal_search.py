@@ -83,3 +83,25 @@ def test_an_interrupt_between_two_checkpoints_keeps_the_removals_of_the_last(mon
     nodes = [b.node(f"n{cpu}", cpu=str(cpu)) for cpu in range(2, 8)]
     result = gxsim.size(b.snapshot(*nodes, *b.running(b.deployment("shop/web", cpu="1"), ["n2"])), survive="node=0")
     assert len(result.rows_of("remove")) == 2
+
+
+def test_a_stalled_search_tries_one_node_of_each_kind_in_a_batch(monkeypatch):
+    monkeypatch.setattr(node_removal_search, "MAX_CHECKPOINTS", 2)
+    objects = [b.node("spare", cpu="2")]
+    for number in range(5):
+        in_pool = {"nodeSelector": {"pool": "full"}}
+        objects.append(b.node(f"full-{number}", cpu="4", labels={"pool": "full"}))
+        objects += b.running(b.deployment(f"shop/app-{number}", cpu="3", pod_spec=in_pool), [f"full-{number}"])
+    case = gxsim.load(b.snapshot(*objects))
+    state = place_case(case).state
+    guard, costs = RemovalGuard(state, NO_RESERVES), np.array([node.allocatable["cpu"] for node in state.nodes], float)
+    tried, delete_node = [], node_removal_search._delete_node
+
+    def record(state, node):
+        tried.append(state.nodes[node].name)
+        return delete_node(state, node)
+
+    monkeypatch.setattr(node_removal_search, "_delete_node", record)
+    search = RemovalSearch(case, state, costs, FailureTolerance(), (), guard=guard)
+    assert list(search.remove_nodes(range(6), math.inf)) == [state.node_index["spare"]]
+    assert tried == ["full-4", "full-3", "full-2", "full-1", "spare"]
