@@ -56,7 +56,8 @@ def admit(
     """
     decode_errors = find_decoding_errors(obj)
     if decode_errors:
-        return AdmissionResult(stored=obj, refusal=_bad_request(decode_errors))
+        error = StatusError(status=BAD_REQUEST, message=decode_errors[0].message, violations=tuple(decode_errors))
+        return AdmissionResult(stored=obj, refusal=error)
     defaulted = default_and_mutate(obj, context)
     forbidden = _check_references(defaulted, context)
     if not forbidden and defaulted.get("kind") == "Pod":
@@ -85,10 +86,6 @@ def invalid_error(obj: Mapping[str, Any], problems: Sequence[FieldError]) -> Sta
     return StatusError(status=INVALID, message=f"{subject} is invalid: {listed}", violations=tuple(problems))
 
 
-def _bad_request(problems: Sequence[FieldError]) -> StatusError:
-    return StatusError(status=BAD_REQUEST, message=problems[0].message, violations=tuple(problems))
-
-
 def _forbidden(obj: Mapping[str, Any], reason: str) -> StatusError:
     kind = lookup_kind(obj)
     plural = kind.qualified_plural if kind else str(obj.get("kind"))
@@ -110,10 +107,9 @@ def _check_references(obj: Mapping[str, Any], context: AdmissionContext) -> str 
     if obj.get("kind") != "Pod":
         return None
     account = spec.get("serviceAccountName")
-    if context.service_accounts is not None and account != "default":
-        key = (object_namespace(obj), account)
-        if key not in context.service_accounts:
-            return f'error looking up service account {key[0]}/{account}: serviceaccount "{account}" not found'
+    namespace, accounts = object_namespace(obj), context.service_accounts
+    if accounts is not None and account != "default" and (namespace, account) not in accounts:
+        return f'error looking up service account {namespace}/{account}: serviceaccount "{account}" not found'
     classes = {object_name(priority_class) for priority_class in context.priority_classes} | SYSTEM_PRIORITIES.keys()
     missing = missing_priority_class(spec.get("priorityClassName") or "", classes)
     if missing:
@@ -126,11 +122,8 @@ def _check_references(obj: Mapping[str, Any], context: AdmissionContext) -> str 
 
 def _second_default(obj: Mapping[str, Any], context: AdmissionContext) -> str | None:
     """Return the error for a PriorityClass that would be a second global default, or None."""
-    others = [
-        other
-        for other in context.priority_classes
-        if other.get("globalDefault") and object_name(other) != object_name(obj)
-    ]
+    defaults = (object_name(other) for other in context.priority_classes if other.get("globalDefault"))
+    others = [name for name in defaults if name != object_name(obj)]
     if obj.get("globalDefault") and others:
-        return f"PriorityClass {object_name(others[0])} is already marked as default. Only one default can exist"
+        return f"PriorityClass {others[0]} is already marked as default. Only one default can exist"
     return None

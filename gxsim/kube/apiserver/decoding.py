@@ -20,6 +20,8 @@ _QUANTITY_SHAPE = r"[+-]?(\d+\.?\d*|\.\d+)[eEinumkKMGTP]*[-+]?\d*"
 _GO_TYPES = {"intOrString": "intstr.IntOrString", "time": "v1.Time", "base64": "[]uint8"}
 # Types for which every value of the Python type is valid.
 _PLAIN_TYPES = {"string": str, "time": str, "intOrString": str, "bool": bool}
+# A YAML parser may already have converted a time to a date.
+_ACCEPTED_TYPES: dict[str, Any] = {**_PLAIN_TYPES, "base64": str, "time": str | date, "intOrString": int | str}
 _BOUNDS = {"int32": 2**31, "int64": 2**63}
 
 
@@ -73,9 +75,7 @@ def _prune(value: Any, kind: str, path: str, dropped: list[FieldError]) -> Any:
         result = {}
         for key, inner in value.items():
             if key not in fields:
-                suggestions = difflib.get_close_matches(str(key), fields, n=1)
-                hint = f"did you mean '{suggestions[0]}'?" if suggestions else ""
-                dropped.append(FieldError(_join(path, str(key)), "unknown field", "", hint))
+                dropped.append(FieldError(_join(path, str(key)), "unknown field", "", _suggest_field(key, fields)))
             elif isinstance(inner, (dict, list, float)):
                 result[key] = _prune(inner, fields[key], _join(path, key), dropped)
             else:
@@ -84,6 +84,11 @@ def _prune(value: Any, kind: str, path: str, dropped: list[FieldError]) -> Any:
     if isinstance(value, float) and value.is_integer() and kind in (*_BOUNDS, "intOrString"):
         return int(value)
     return value
+
+
+def _suggest_field(key: object, fields: Mapping[str, str]) -> str:
+    suggestions = difflib.get_close_matches(str(key), fields, n=1)
+    return f"did you mean '{suggestions[0]}'?" if suggestions else ""
 
 
 def with_zero_values(value: Any, kind: str) -> Any:
@@ -132,9 +137,7 @@ def _struct_problems(value: Mapping[str, Any], struct: str, path: str, plain: st
     for key, inner in value.items():
         field_path, bare = _join(path, str(key)), _join(plain, str(key))
         if key not in fields:
-            suggestions = difflib.get_close_matches(str(key), fields, n=1)
-            hint = f"did you mean '{suggestions[0]}'?" if suggestions else ""
-            yield FieldError(field_path, f'unknown field "{field_path}"', "", hint)
+            yield FieldError(field_path, f'unknown field "{field_path}"', "", _suggest_field(key, fields))
         elif inner is not None:
             yield from _value_problems(inner, fields[key], field_path, f"{struct}.{bare}")
 
@@ -146,12 +149,8 @@ def _value_problems(value: Any, kind: str, path: str, go_field: str) -> Iterator
     is_mapping = kind.startswith("{") or kind in structs()
     if (kind.startswith("[") and not isinstance(value, list)) or (is_mapping and not isinstance(value, dict)):
         yield _mismatch(value, kind, path, go_field)
-    elif kind.startswith("["):
-        for index, inner in enumerate(value):
-            if inner is not None:
-                yield from _value_problems(inner, kind[1:-1], f"{path}[{index}]", go_field)
-    elif kind.startswith("{"):
-        for key, inner in value.items():
+    elif kind.startswith(("[", "{")):
+        for key, inner in value.items() if is_mapping else enumerate(value):
             if inner is not None:
                 yield from _value_problems(inner, kind[1:-1], f"{path}[{key}]", go_field)
     elif kind in structs():
@@ -162,27 +161,21 @@ def _value_problems(value: Any, kind: str, path: str, go_field: str) -> Iterator
 
 def _scalar_problems(value: Any, kind: str, path: str, go_field: str) -> Iterator[FieldError]:
     """Yield the decoding error if *value* is not a valid scalar of the schema type *kind*."""
-    number = isinstance(value, int) and not isinstance(value, bool)
     if kind == "quantity":
-        problem = quantity_problem(value)
-        if problem:
+        if problem := quantity_problem(value):
             yield FieldError(path, problem, UNDECODABLE)
-    elif kind == "base64":
-        if not isinstance(value, str):
-            yield _mismatch(value, kind, path, go_field)
-        elif not _is_base64(value):
-            yield FieldError(path, f"illegal base64 data at input byte {_first_illegal(value)}", UNDECODABLE)
-    elif kind in _BOUNDS:
-        if not number or not -_BOUNDS[kind] <= value < _BOUNDS[kind]:
-            yield _mismatch(value, kind, path, go_field)
-    elif (
-        (kind == "bool" and not isinstance(value, bool))
-        or (kind == "intOrString" and not (number or isinstance(value, str)))
-        or (kind == "string" and not isinstance(value, str))
-        # A YAML parser may already have converted it to a date.
-        or (kind == "time" and not isinstance(value, str | date))
-    ):
+    elif not _has_scalar_type(value, kind):
         yield _mismatch(value, kind, path, go_field)
+    elif kind == "base64" and not _is_base64(value):
+        yield FieldError(path, f"illegal base64 data at input byte {_first_illegal(value)}", UNDECODABLE)
+
+
+def _has_scalar_type(value: Any, kind: str) -> bool:
+    if isinstance(value, bool):
+        return kind == "bool"
+    if kind in _BOUNDS:
+        return isinstance(value, int) and -_BOUNDS[kind] <= value < _BOUNDS[kind]
+    return isinstance(value, _ACCEPTED_TYPES[kind])
 
 
 def quantity_problem(value: Any) -> str | None:

@@ -9,6 +9,7 @@ from gxsim.kube.apiserver.schema import pointers
 
 DEFAULT_NAMESPACE = "default"
 DEFAULT_PROTOCOL = "TCP"
+STORAGE_CLASS_ANNOTATION = "volume.beta.kubernetes.io/storage-class"
 _FILE_MODE = 0o644
 
 DEFAULTS: dict[str, dict[str, Any]] = {

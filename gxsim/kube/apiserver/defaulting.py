@@ -8,26 +8,13 @@ from gxsim.kube.apiserver.default_values import DEFAULT_NAMESPACE
 from gxsim.kube.apiserver.kind_defaults import KIND_DEFAULTS
 from gxsim.kube.apiserver.kinds import lookup_kind
 from gxsim.kube.apiserver.mutation import mutate
+from gxsim.kube.apiserver.schema import structs
 
 # Maps in which null means the zero value, as in encoding/json. Elsewhere it means that the field is absent.
 _NULLS = dict.fromkeys(("annotations", "data", "labels", "matchLabels", "nodeSelector", "parameters"), "")
 _NULLS |= dict.fromkeys(("requests", "limits", "hard"), "0")
 # Kinds in which an empty list item is meaningful or is validated.
 _WITH_ZERO_ITEMS = frozenset({"ClusterRole", "ClusterRoleBinding", "NetworkPolicy", "Role", "RoleBinding"})
-_WITHOUT_SPEC = frozenset(
-    {
-        "ClusterRole",
-        "ClusterRoleBinding",
-        "ConfigMap",
-        "PriorityClass",
-        "Role",
-        "RoleBinding",
-        "RuntimeClass",
-        "Secret",
-        "ServiceAccount",
-        "StorageClass",
-    }
-)
 
 
 def default_and_mutate(obj: dict[str, Any], context: AdmissionContext) -> dict[str, Any]:
@@ -53,7 +40,7 @@ def default_fields(obj: dict[str, Any]) -> dict[str, Any]:
     metadata = defaulted.setdefault("metadata", {})
     if kind.namespaced and not metadata.get("namespace"):
         metadata["namespace"] = DEFAULT_NAMESPACE
-    if kind.name not in _WITHOUT_SPEC:
+    if "spec" in structs()[kind.name]:
         defaulted.setdefault("spec", {})
     if kind.name in KIND_DEFAULTS:
         KIND_DEFAULTS[kind.name](defaulted)

@@ -1,7 +1,7 @@
 """Validation errors in the API server's wording (``field.Error``)."""
 
 import json
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from typing import Any
 
@@ -37,6 +37,7 @@ class FieldError:
 
 
 FieldErrors = Iterator[FieldError]
+Syntax = Callable[[Any], list[str]]  # a check from ``syntax``
 
 
 def invalid(path: str, value: Any, detail: str) -> FieldError:
@@ -68,12 +69,8 @@ def not_found(path: str, value: Any, detail: str = "") -> FieldError:
 def not_supported(path: str, value: Any, supported: Iterable[str]) -> FieldError:
     """Build an "Unsupported value" error that lists the *supported* values."""
     known = ", ".join(format_field_value(name) for name in supported)
-    return FieldError(
-        path,
-        f"Unsupported value: {format_field_value(value)}: supported values: {known}",
-        NOT_SUPPORTED,
-        is_unknown_value=True,
-    )
+    message = f"Unsupported value: {format_field_value(value)}: supported values: {known}"
+    return FieldError(path, message, NOT_SUPPORTED, is_unknown_value=True)
 
 
 def invalid_choice(path: str, value: Any, detail: str) -> FieldError:
@@ -90,6 +87,26 @@ def each_invalid(path: str, value: Any, details: Iterable[str]) -> FieldErrors:
     """Yield an "Invalid value" error for each message in *details*."""
     for detail in details:
         yield invalid(path, value, detail)
+
+
+def well_formed(path: str, value: Any, syntax: Syntax) -> FieldErrors:
+    """Yield the errors if *value* is set but violates *syntax*."""
+    if value:
+        yield from each_invalid(path, value, syntax(value))
+
+
+def required_well_formed(path: str, value: Any, syntax: Syntax) -> FieldErrors:
+    """Yield the errors if *value* is missing or violates *syntax*."""
+    if not value:
+        yield required(path)
+    yield from well_formed(path, value, syntax)
+
+
+def required_fields(path: str, parent: Mapping[str, Any], *fields: str) -> FieldErrors:
+    """Yield an error for each of *fields* that is missing in *parent*, which is at *path*."""
+    for field in fields:
+        if not parent.get(field):
+            yield required(f"{path}.{field}")
 
 
 def one_of(path: str, value: Any, supported: Iterable[str]) -> FieldErrors:

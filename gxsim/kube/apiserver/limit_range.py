@@ -9,8 +9,9 @@ from gxsim.kube.apiserver.pod_requests import (
     Quantities,
     container_quantities,
     containers,
+    declared_resources,
     in_units,
-    is_pod_level,
+    pod_level_resources,
     read_resources,
 )
 from gxsim.model.k8s.denial import LIMIT_RANGE, Denial
@@ -48,8 +49,7 @@ def apply_limit_range_defaults(pod: Object, limit_ranges: Iterable[Object]) -> N
 
 def find_low_default_limit(pod: Object, limit_ranges: Iterable[Object]) -> str:
     """Return the name of the first LimitRange whose default limit is below the pod's request, or an empty string."""
-    all_resources = (container.get("resources") or {} for container in containers(pod["spec"]))
-    amounts = [[read_resources(resources.get(part)) for part in _PARTS] for resources in all_resources]
+    amounts = [[declared_resources(container, part) for part in _PARTS] for container in containers(pod["spec"])]
     low = {
         (name, limit.value)
         for requests, limits in amounts
@@ -57,13 +57,10 @@ def find_low_default_limit(pod: Object, limit_ranges: Iterable[Object]) -> str:
         if name in requests and requests[name].value > limit.value
     }
     for limit_range in limit_ranges:
-        offers = (container_defaults(entry) for entry in _items(limit_range) if entry.get("type") == "Container")
-        if any(
-            (name, quantity.value) in low
-            for offer in offers
-            for name, quantity in read_resources(offer["limits"]).items()
-        ):
-            return object_name(limit_range)
+        for entry in _container_items(limit_range):
+            defaults = read_resources(container_defaults(entry)["limits"])
+            if any((name, quantity.value) in low for name, quantity in defaults.items()):
+                return object_name(limit_range)
     return ""
 
 
@@ -71,9 +68,7 @@ def find_min_request(limit_ranges: Iterable[Mapping[str, Any]], resource: str, l
     """Return the lowest request of *resource* that *limit_ranges* allow a container with *limit*, in the same unit."""
     lowest = 0.0
     for limit_range in limit_ranges:
-        for entry in _items(limit_range):
-            if entry.get("type") != "Container":
-                continue
+        for entry in _container_items(limit_range):
             lowest = max(lowest, in_units(read_resources(entry.get("min"))).get(resource, 0))
             ratio = read_resources(entry.get("maxLimitRequestRatio")).get(resource)
             if limit and ratio and ratio.value:
@@ -93,7 +88,7 @@ def check_limit_ranges(obj: Object, limit_ranges: Iterable[Object]) -> Denial | 
 
 def _merge(spec: Object, limit_range: Object) -> Iterator[str]:
     """Add one LimitRange's defaults to a pod spec, yielding a description of each change."""
-    offers = [container_defaults(entry) for entry in _items(limit_range) if entry.get("type") == "Container"]
+    offers = [container_defaults(entry) for entry in _container_items(limit_range)]
     for group, word in (("containers", "container"), ("initContainers", "init container")):
         for container in spec.get(group) or ():
             resources = container.setdefault("resources", {})
@@ -112,29 +107,25 @@ def _limit_errors(obj: Object, limit_range: Object) -> Iterator[str]:
     for limit in _items(limit_range):
         kind = limit.get("type")
         if obj.get("kind") == "PersistentVolumeClaim" and kind == "PersistentVolumeClaim":
-            yield from _pvc_errors(limit, read_resources((spec.get("resources") or {}).get("requests")))
+            yield from _pvc_errors(limit, declared_resources(spec, "requests"))
         elif obj.get("kind") == "Pod" and kind == "Container":
             for container in (*(spec.get("containers") or ()), *(spec.get("initContainers") or ())):
-                resources = container.get("resources") or {}
-                amounts = (read_resources(resources.get(part)) for part in _PARTS)
-                yield from _bound_errors(limit, *amounts)
+                yield from _bound_errors(limit, *(declared_resources(container, part) for part in _PARTS))
         elif obj.get("kind") == "Pod" and kind == "Pod":
             yield from _bound_errors(limit, _pod_total(spec, "requests"), _pod_total(spec, "limits"))
 
 
 def _pod_total(spec: Object, part: Part) -> Quantities:
     """Return the pod's total requests or limits. Unlike quota, LimitRanger ignores pod overhead."""
-    pod_level = read_resources((spec.get("resources") or {}).get(part))
-    return container_quantities(spec, part) | {name: pod_level[name] for name in pod_level if is_pod_level(name)}
+    return container_quantities(spec, part) | pod_level_resources(spec, part)
 
 
 def _bound_errors(limit: Mapping[str, Any], requests: Quantities, limits: Quantities) -> Iterator[str]:
     """Yield the violations of a LimitRange item's min, max and maxLimitRequestRatio."""
     kind = limit["type"]
     for name, bound in read_resources(limit.get("min")).items():
-        yield from _minimum_errors(
-            f"minimum {name} usage per {kind} is {bound}", bound, requests.get(name), limits.get(name)
-        )
+        text = f"minimum {name} usage per {kind} is {bound}"
+        yield from _minimum_errors(text, bound, requests.get(name), limits.get(name))
     for name, bound in read_resources(limit.get("max")).items():
         text = f"maximum {name} usage per {kind} is {bound}"
         request, limited = requests.get(name), limits.get(name)
@@ -177,6 +168,10 @@ def _minimum_errors(text: str, bound: Quantity, request: Quantity | None, limite
         yield f"{text}, but request is {request}"
     elif limited is not None and limited.value < bound.value:
         yield f"{text}, but limit is {limited}"
+
+
+def _container_items(limit_range: Mapping[str, Any]) -> list[Object]:
+    return [entry for entry in _items(limit_range) if entry.get("type") == "Container"]
 
 
 def _items(limit_range: Mapping[str, Any]) -> list[Object]:

@@ -5,14 +5,15 @@ enabled), DefaultStorageClass, RuntimeClass and DefaultIngressClass. The Pod reg
 functions modify their argument, which is the private copy made by ``defaulting``.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterable
 from typing import Any
 
 from gxsim.kube.apiserver.admission_context import AdmissionContext, find_default_storage_class, object_namespace
-from gxsim.kube.apiserver.default_values import DEFAULTS
+from gxsim.kube.apiserver.default_values import DEFAULTS, STORAGE_CLASS_ANNOTATION
 from gxsim.kube.apiserver.limit_range import apply_limit_range_defaults
-from gxsim.kube.apiserver.pod_defaults import canonicalize_quantities
-from gxsim.kube.apiserver.pod_requests import is_extended, read_resources
+from gxsim.kube.apiserver.pod_defaults import canonicalize_quantities, pod_affinity_terms
+from gxsim.kube.apiserver.pod_requests import containers, is_extended, read_resources
+from gxsim.util.nested_fields import mapping_at
 
 Object = dict[str, Any]
 
@@ -22,10 +23,10 @@ _UNREACHABLE = "node.kubernetes.io/unreachable"
 
 def mutate(obj: Object, context: AdmissionContext) -> None:
     """Run the mutating plugins that apply to the kind of *obj*, modifying it in place."""
-    spec = obj.get("spec") or {}
+    spec, annotations = obj.get("spec") or {}, mapping_at(obj, "metadata", "annotations")
     if obj.get("kind") == "Pod":
         apply_limit_range_defaults(obj, context.limit_ranges_in(object_namespace(obj)))
-        _set_service_account(spec)
+        spec["serviceAccountName"] = spec["serviceAccount"] = spec.get("serviceAccountName") or "default"
         spec.update(_priority_fields(spec, context))  # ``admission`` rejects an unknown class
         _add_default_tolerations(spec, context)
         if context.tolerates_extended_resources:
@@ -34,23 +35,12 @@ def mutate(obj: Object, context: AdmissionContext) -> None:
         _merge_label_keys(obj)
     elif obj.get("kind") == "PersistentVolumeClaim":
         name = find_default_storage_class(context.storage_classes)
-        if name and spec.get("storageClassName") is None and not _has_beta_class_annotation(obj):
+        if name and spec.get("storageClassName") is None and STORAGE_CLASS_ANNOTATION not in annotations:
             spec["storageClassName"] = name
     elif obj.get("kind") == "Ingress":
         name = context.default_ingress_class()
-        annotated = (obj["metadata"].get("annotations") or {}).get("kubernetes.io/ingress.class")
-        if name and spec.get("ingressClassName") is None and annotated is None:
+        if name and spec.get("ingressClassName") is None and annotations.get("kubernetes.io/ingress.class") is None:
             spec["ingressClassName"] = name
-
-
-def _has_beta_class_annotation(claim: Object) -> bool:
-    annotations = (claim.get("metadata") or {}).get("annotations") or {}
-    return "volume.beta.kubernetes.io/storage-class" in annotations
-
-
-def _set_service_account(spec: Object) -> None:
-    spec["serviceAccountName"] = spec.get("serviceAccountName") or "default"
-    spec["serviceAccount"] = spec["serviceAccountName"]
 
 
 def _priority_fields(spec: Object, context: AdmissionContext) -> Object:
@@ -123,13 +113,14 @@ def _tolerate_extended_resources(spec: Object) -> None:
 
     Source: Admit in kubernetes plugin/pkg/admission/extendedresourcetoleration/admission.go.
     """
-    containers = (*(spec.get("containers") or ()), *(spec.get("initContainers") or ()))
-    names = {name for container in containers for name in (container.get("resources") or {}).get("requests") or ()}
-    added = ({"key": name, "operator": "Exists", "effect": "NoSchedule"} for name in sorted(filter(is_extended, names)))
-    spec["tolerations"] = [
-        *spec["tolerations"],
-        *(toleration for toleration in added if toleration not in spec["tolerations"]),
-    ]
+    requested = {*((container.get("resources") or {}).get("requests") or ()) for container in containers(spec)}
+    names = sorted(filter(is_extended, requested))
+    _add_tolerations(spec, ({"key": name, "operator": "Exists", "effect": "NoSchedule"} for name in names))
+
+
+def _add_tolerations(spec: Object, tolerations: Iterable[Object]) -> None:
+    new = [toleration for toleration in tolerations if toleration not in spec["tolerations"]]
+    spec["tolerations"] = [*spec["tolerations"], *new]
 
 
 def _apply_runtime_class(spec: Object, context: AdmissionContext) -> None:
@@ -143,8 +134,7 @@ def _apply_runtime_class(spec: Object, context: AdmissionContext) -> None:
     scheduling = runtime_class.get("scheduling") or {}
     if scheduling.get("nodeSelector"):
         spec["nodeSelector"] = (spec.get("nodeSelector") or {}) | scheduling["nodeSelector"]
-    new = [toleration for toleration in scheduling.get("tolerations") or () if toleration not in spec["tolerations"]]
-    spec["tolerations"] = [*spec["tolerations"], *new]
+    _add_tolerations(spec, scheduling.get("tolerations") or ())
 
 
 def _merge_label_keys(pod: Object) -> None:
@@ -153,7 +143,7 @@ def _merge_label_keys(pod: Object) -> None:
     Existing expressions are not duplicated, because exported pods have already been through this step.
     """
     labels = (pod.get("metadata") or {}).get("labels") or {}
-    for term in _selecting_terms(pod["spec"]):
+    for term in (*pod_affinity_terms(pod["spec"]), *(pod["spec"].get("topologySpreadConstraints") or ())):
         selector = term.get("labelSelector")
         if selector is None:
             continue
@@ -163,13 +153,3 @@ def _merge_label_keys(pod: Object) -> None:
                 if key in labels:
                     added = {"key": key, "operator": operator, "values": [labels[key]]}
                     selector["matchExpressions"] = list(expressions) if added in expressions else [*expressions, added]
-
-
-def _selecting_terms(spec: Object) -> Iterator[Object]:
-    """Yield the pod's affinity terms, anti-affinity terms and topology spread constraints."""
-    for kind in ("podAffinity", "podAntiAffinity"):
-        affinity = (spec.get("affinity") or {}).get(kind) or {}
-        yield from affinity.get("requiredDuringSchedulingIgnoredDuringExecution") or ()
-        for weighted in affinity.get("preferredDuringSchedulingIgnoredDuringExecution") or ():
-            yield weighted["podAffinityTerm"]
-    yield from spec.get("topologySpreadConstraints") or ()

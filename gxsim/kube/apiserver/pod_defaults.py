@@ -4,6 +4,7 @@ They modify their argument, which is the private copy made by ``defaulting``.
 """
 
 import math
+from collections.abc import Iterator
 from fractions import Fraction
 from functools import lru_cache
 from typing import Any
@@ -51,6 +52,15 @@ def default_pod_spec(spec: dict[str, Any]) -> None:
     for part in ("requests", "limits"):
         canonicalize_quantities(spec.get("resources"), part)
     canonicalize_quantities(spec, "overhead")
+
+
+def pod_affinity_terms(spec: dict[str, Any]) -> Iterator[dict[str, Any]]:
+    """Yield the required and preferred terms of the pod's affinity and anti-affinity."""
+    for kind in ("podAffinity", "podAntiAffinity"):
+        affinity = (spec.get("affinity") or {}).get(kind) or {}
+        yield from affinity.get("requiredDuringSchedulingIgnoredDuringExecution") or ()
+        for weighted in affinity.get("preferredDuringSchedulingIgnoredDuringExecution") or ():
+            yield weighted.get("podAffinityTerm") or {}
 
 
 def set_if_zero(target: dict[str, Any], field: str, value: Any) -> None:
@@ -142,13 +152,10 @@ def default_claim_spec(spec: dict[str, Any]) -> None:
 def _requests_from_limits(container: dict[str, Any]) -> None:
     """Default each missing request of *container* to its limit."""
     resources = container.get("resources") or {}
-    missing = {
-        name: text
-        for name, text in (resources.get("limits") or {}).items()
-        if name not in (resources.get("requests") or {})
-    }
+    requests = resources.get("requests") or {}
+    missing = {name: text for name, text in (resources.get("limits") or {}).items() if name not in requests}
     if missing:
-        resources["requests"] = (resources.get("requests") or {}) | missing
+        resources["requests"] = requests | missing
 
 
 def _pod_level_requests(spec: dict[str, Any]) -> None:
@@ -161,10 +168,8 @@ def _pod_level_requests(spec: dict[str, Any]) -> None:
     if not limits:
         return
     requests = dict(resources.get("requests") or {})
-    for name, quantity in container_quantities(spec, "requests").items():
-        if is_pod_level(name):
-            requests.setdefault(name, str(quantity))
-    for name, text in limits.items():
+    totals = {name: str(quantity) for name, quantity in container_quantities(spec, "requests").items()}
+    for name, text in (*totals.items(), *limits.items()):
         if is_pod_level(name):
             requests.setdefault(name, text)
     resources["requests"] = requests

@@ -127,12 +127,9 @@ def find_references(spec: Object) -> Iterator[tuple[str, Object, FieldPath]]:
         sources += _entries(volume.get("projected") or {}, (*path, "projected"), "sources")
     for container, path in containers:
         sources += _entries(container, path, "envFrom")
-        variables = _entries(container, path, "env")
-        sources += [
-            (variable["valueFrom"], (*variable_path, "valueFrom"))
-            for variable, variable_path in variables
-            if variable.get("valueFrom")
-        ]
+        for variable, variable_path in _entries(container, path, "env"):
+            if variable.get("valueFrom"):
+                sources.append((variable["valueFrom"], (*variable_path, "valueFrom")))
     for source, path in sources:
         yield from ((kind, source[field], (*path, field)) for field, kind in _REFERENCES.items() if source.get(field))
 

@@ -37,10 +37,12 @@ def scored_requests(pod_spec: Mapping[str, Any]) -> tuple[int, int]:
     defaults apply only to resources that are not set anywhere (calculateResource and getNonMissingContainerRequests in
     kubernetes pkg/scheduler/framework/types.go).
     """
-    pod_level = _pod_level(pod_spec, "requests")
+    pod_level = pod_level_resources(pod_spec, "requests")
     named = pod_quantities(pod_spec, "requests") if pod_level else {}
     stand_ins = {name: value for name, value in _DEFAULT_SCORED_REQUESTS.items() if name not in named}
-    total = _container_sum(pod_spec, lambda container: stand_ins | _declared(container, "requests")) | pod_level
+    total = (
+        _container_sum(pod_spec, lambda container: stand_ins | declared_resources(container, "requests")) | pod_level
+    )
     amounts = in_units(add_quantities(total, _overhead(pod_spec)))
     return amounts.get("cpu", 0), amounts.get("memory", 0)
 
@@ -91,8 +93,8 @@ def _resized_pod_level(pod_spec: Mapping[str, Any], status: Mapping[str, Any], i
 
     The amounts in a pod's status include its overhead.
     """
-    desired = _pod_level(pod_spec, "requests")
-    reported = _max_quantities(read_resources(status.get("allocatedResources")), _declared(status, "requests"))
+    desired = pod_level_resources(pod_spec, "requests")
+    reported = _max_quantities(read_resources(status.get("allocatedResources")), declared_resources(status, "requests"))
     overhead = in_units(_overhead(pod_spec))
     before, after = in_units(desired), in_units(desired)
     for name, amount in in_units(reported).items():
@@ -136,7 +138,7 @@ def pod_quantities(pod_spec: Mapping[str, Any], part: Part) -> Quantities:
 
     Pod-level resources replace the container sums. Overhead is added last, and only to limits that are set.
     """
-    total = container_quantities(pod_spec, part) | _pod_level(pod_spec, part)
+    total = container_quantities(pod_spec, part) | pod_level_resources(pod_spec, part)
     overhead = _overhead(pod_spec)
     if part == "limits":
         overhead = {name: value for name, value in overhead.items() if name in total}
@@ -145,7 +147,7 @@ def pod_quantities(pod_spec: Mapping[str, Any], part: Part) -> Quantities:
 
 def container_quantities(pod_spec: Mapping[str, Any], part: Part) -> Quantities:
     """Return the containers' combined requests or limits, excluding pod-level resources and overhead."""
-    return _container_sum(pod_spec, lambda container: _declared(container, part))
+    return _container_sum(pod_spec, lambda container: declared_resources(container, part))
 
 
 def read_resources(quantities: Mapping[str, Any] | None) -> Quantities:
@@ -199,13 +201,14 @@ def _container_sum(pod_spec: Mapping[str, Any], get_amounts: Callable[[Mapping[s
     return _max_quantities(add_quantities(steady, sidecars), peak)
 
 
-def _declared(container: Mapping[str, Any], part: Part) -> Quantities:
-    """Return the requests or limits in the ``resources`` field of a container or pod spec."""
+def declared_resources(container: Mapping[str, Any], part: Part) -> Quantities:
+    """Return the requests or limits in the ``resources`` field of a container, pod spec or PVC spec."""
     return read_resources((container.get("resources") or {}).get(part))
 
 
-def _pod_level(pod_spec: Mapping[str, Any], part: Part) -> Quantities:
-    return {name: value for name, value in _declared(pod_spec, part).items() if is_pod_level(name)}
+def pod_level_resources(pod_spec: Mapping[str, Any], part: Part) -> Quantities:
+    """Return the requests or limits that *pod_spec* sets for the whole pod."""
+    return {name: value for name, value in declared_resources(pod_spec, part).items() if is_pod_level(name)}
 
 
 def _overhead(pod_spec: Mapping[str, Any]) -> Quantities:
@@ -216,7 +219,7 @@ def _positive(holder: Mapping[str, Any], part: Part) -> dict[str, Any]:
     """Return the positive CPU and memory requests or limits of a container or pod spec."""
     return {
         name: quantity.value
-        for name, quantity in _declared(holder, part).items()
+        for name, quantity in declared_resources(holder, part).items()
         if name in ("cpu", "memory") and quantity.value > 0
     }
 

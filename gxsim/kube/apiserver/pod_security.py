@@ -27,7 +27,7 @@ VERSION = re.compile(r"v1\.(0|[1-9][0-9]*)")
 NEWEST_MINOR = 37  # The last version in which a check changed.
 
 
-class PodViolation(Struct, frozen=True, kw_only=True):
+class PodViolation(Struct, frozen=True):
     """A failed Pod Security ``check`` and the ``level`` that it belongs to.
 
     ``reason`` and ``detail`` use the API server's wording. ``fixes`` lists the offending fields with advice.
@@ -67,13 +67,7 @@ class PodSecurityStandard(Struct, frozen=True):
         minor = min(_minor(self.version), server_minor or NEWEST_MINOR)
         subject = CheckedPod(pod, minor)
         return [
-            PodViolation(
-                check=check.name,
-                level=check.level,
-                reason=failure.reason,
-                detail=failure.detail,
-                fixes=tuple(failure.fixes),
-            )
+            PodViolation(check.name, check.level, failure.reason, failure.detail, tuple(failure.fixes))
             for check in _checks(self.level, minor)
             if (failure := check.evaluate(subject))
         ]

@@ -202,10 +202,10 @@ def _check_app_armor(pod: CheckedPod) -> CheckFailure | None:
         if key.startswith(APP_ARMOR) and value not in ("", "runtime/default") and not value.startswith("localhost/")
     }
     profiles = pod.security_context_fields("appArmorProfile", "type")
-    explicit = [profile for profile in profiles if profile.value not in (None, *CONFINED)]
+    explicit = _unconfined(profiles)
     if not (explicit or annotations):
         return None
-    stored = [profile for profile in _with_annotated(pod, profiles) if profile.value not in (None, *CONFINED)]
+    stored = _unconfined(_with_annotated(pod, profiles))
     # check_appArmorProfile.go sorts whole pairs and quotes each again without escaping.
     values = [*_values(stored), *sorted(f'{key}="{value}"' for key, value in annotations.items())]
     setters = " and ".join(filter(None, (_setters(stored), _plural("annotation", annotations) if annotations else "")))
@@ -214,6 +214,10 @@ def _check_app_armor(pod: CheckedPod) -> CheckFailure | None:
         f"{setters} must not set AppArmor profile type to {_quoted(values)}",
         [*_fixes(explicit, "set it to RuntimeDefault, or remove it"), *_annotation_fixes(annotations)],
     )
+
+
+def _unconfined(profiles: Iterable[FieldSetting]) -> list[FieldSetting]:
+    return [profile for profile in profiles if profile.value not in (None, *CONFINED)]
 
 
 def _with_annotated(pod: CheckedPod, profiles: Sequence[FieldSetting]) -> Iterator[FieldSetting]:
@@ -301,11 +305,8 @@ def _check_privileged(pod: CheckedPod) -> CheckFailure | None:
 
 
 def _check_proc_mount(pod: CheckedPod) -> CheckFailure | None:
-    mounts = [
-        setting
-        for setting in pod.container_fields("securityContext", "procMount")
-        if setting.value not in (None, "Default")
-    ]
+    settings = pod.container_fields("securityContext", "procMount")
+    mounts = [setting for setting in settings if setting.value not in (None, "Default")]
     requirement = f"must not set securityContext.procMount to {_quoted(_values(mounts))}"
     return _failure("procMount", mounts, requirement, "remove it")
 
@@ -347,11 +348,7 @@ def _check_seccomp_annotations(pod: CheckedPod) -> CheckFailure | None:
 def _check_baseline_seccomp(pod: CheckedPod) -> CheckFailure | None:
     if pod.minor < SECCOMP_FIELDS_SINCE:
         return _check_seccomp_annotations(pod)
-    profiles = [
-        setting
-        for setting in pod.security_context_fields("seccompProfile", "type")
-        if setting.value not in (None, *CONFINED)
-    ]
+    profiles = _unconfined(pod.security_context_fields("seccompProfile", "type"))
     requirement = f"must not set securityContext.seccompProfile.type to {_quoted(_values(profiles))}"
     return _failure("seccompProfile", profiles, requirement, "set it to RuntimeDefault")
 
@@ -376,11 +373,8 @@ def _check_host_process(pod: CheckedPod) -> CheckFailure | None:
 def _check_privilege_escalation(pod: CheckedPod) -> CheckFailure | None:
     if pod.is_windows:
         return None
-    allowing = [
-        setting
-        for setting in pod.container_fields("securityContext", "allowPrivilegeEscalation")
-        if setting.value is not False
-    ]
+    settings = pod.container_fields("securityContext", "allowPrivilegeEscalation")
+    allowing = [setting for setting in settings if setting.value is not False]
     requirement = "must set securityContext.allowPrivilegeEscalation=false"
     return _failure("allowPrivilegeEscalation != false", allowing, requirement, "set it to false")
 
@@ -388,11 +382,8 @@ def _check_privilege_escalation(pod: CheckedPod) -> CheckFailure | None:
 def _check_restricted_capabilities(pod: CheckedPod) -> CheckFailure | None:
     if pod.is_windows:
         return None
-    keeping = [
-        setting
-        for setting in pod.container_fields("securityContext", "capabilities", "drop")
-        if "ALL" not in (setting.value or ())
-    ]
+    drops = pod.container_fields("securityContext", "capabilities", "drop")
+    keeping = [setting for setting in drops if "ALL" not in (setting.value or ())]
     kept = f'{_setters(keeping)} must set securityContext.capabilities.drop=["ALL"]' if keeping else ""
     added, fixes = _find_added_capabilities(pod, ("NET_BIND_SERVICE",))
     fixes = [*_fixes(keeping, "set it to [ALL]"), *fixes]

@@ -10,11 +10,14 @@ from fractions import Fraction
 from typing import Any
 
 from gxsim.kube.apiserver.admission_context import object_name
+from gxsim.kube.apiserver.default_values import STORAGE_CLASS_ANNOTATION
 from gxsim.kube.apiserver.kinds import lookup_kind
+from gxsim.kube.apiserver.pod_defaults import pod_affinity_terms
 from gxsim.kube.apiserver.pod_requests import (
     Quantities,
     add_quantities,
     containers,
+    declared_resources,
     is_extended,
     is_pod_level,
     pod_quantities,
@@ -109,7 +112,7 @@ def check_required_resources(quotas: Iterable[ScopedQuota], obj: Object) -> Deni
     spec = obj.get("spec") or {}
     if obj.get("kind") != "Pod" or _has_pod_level_resources(spec):
         return None
-    for quota in sorted(quotas, key=_by_name):
+    for quota in sorted(quotas, key=lambda quota: quota.name):
         missing = _missing(quota, obj)
         if missing:
             resources = tuple(sorted(missing))
@@ -121,7 +124,7 @@ def check_required_resources(quotas: Iterable[ScopedQuota], obj: Object) -> Deni
 
 def check_exceeded(quotas: Iterable[ScopedQuota], used: UsageByQuota, request: UsageByQuota) -> Denial | None:
     """Return a denial for the first quota, by name, that *request* would exceed on top of *used*, or None."""
-    for quota in sorted(quotas, key=_by_name):
+    for quota in sorted(quotas, key=lambda quota: quota.name):
         amounts, current = request.get(quota.name, {}), used.get(quota.name, {})
         totals = {name: current.get(name, _ZERO).value + amount.value for name, amount in amounts.items()}
         if over := tuple(sorted([name for name, total in totals.items() if total > quota.hard[name].value])):
@@ -192,10 +195,10 @@ def _compute_usage(requests: Quantities, limits: Quantities) -> Quantities:
 def _pvc_usage(claim: Object) -> Quantities:
     """Return a PVC's ``requests.storage``, and its count and storage under the quota names of its StorageClass."""
     spec = claim.get("spec") or {}
-    request = read_resources((spec.get("resources") or {}).get("requests")).get("storage")
+    request = declared_resources(spec, "requests").get("storage")
     usage: Quantities = {} if request is None else {"requests.storage": request}
     annotations = (claim.get("metadata") or {}).get("annotations") or {}
-    storage_class = annotations.get("volume.beta.kubernetes.io/storage-class") or spec.get("storageClassName")
+    storage_class = annotations.get(STORAGE_CLASS_ANNOTATION) or spec.get("storageClassName")
     if storage_class:
         usage[f"{storage_class}{_STORAGE_CLASS}persistentvolumeclaims"] = _ONE
         if request is not None:
@@ -232,10 +235,6 @@ def _matches_scopes(quota: ScopedQuota, obj: Object) -> bool:
     return all(_in_scope(scope, obj) for scope in quota.scopes)
 
 
-def _by_name(quota: ScopedQuota) -> str:
-    return quota.name
-
-
 def _has_pod_level_resources(spec: Object) -> bool:
     resources = spec.get("resources") or {}
     return any(is_pod_level(name) for part in ("requests", "limits") for name in resources.get(part) or ())
@@ -259,14 +258,7 @@ def _matches_priority_class(scope: Object, spec: Object) -> bool:
 
 def _has_cross_namespace_affinity(spec: Object) -> bool:
     """Return True if any pod affinity or anti-affinity term sets ``namespaces`` or ``namespaceSelector``."""
-    for kind in ("podAffinity", "podAntiAffinity"):
-        affinity = (spec.get("affinity") or {}).get(kind) or {}
-        terms = [*(affinity.get("requiredDuringSchedulingIgnoredDuringExecution") or ())]
-        for weighted in affinity.get("preferredDuringSchedulingIgnoredDuringExecution") or ():
-            terms.append(weighted.get("podAffinityTerm") or {})
-        if any(term.get("namespaces") or term.get("namespaceSelector") is not None for term in terms):
-            return True
-    return False
+    return any(term.get("namespaces") or term.get("namespaceSelector") is not None for term in pod_affinity_terms(spec))
 
 
 _SCOPES: dict[str, Callable[[Object, Object], bool]] = {

@@ -135,7 +135,7 @@ def _mask(name: str, value: Any, *, is_settings: bool) -> Any:
 def _mask_command(container: Object) -> dict[str, list[str]]:
     """Mask ``command`` and ``args`` together, because an option in one can have its value in the other."""
     fields = {name: container[name] for name in _COMMAND_FIELDS if _is_string_list(container.get(name))}
-    masked = iter(mask_arguments([word for words in fields.values() for word in words]))
+    masked = iter(mask_arguments([*words for words in fields.values()]))
     return {name: [next(masked) for _ in words] for name, words in fields.items()}
 
 

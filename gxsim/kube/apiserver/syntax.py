@@ -27,6 +27,8 @@ _WILDCARD_TEXT = (
     " lower case alphanumeric characters, '-' or '.' and end with an alphanumeric character"
 )
 _NAME_EXAMPLES = ("MyName", "my.name", "123-abc")
+ADDRESS_TEXT = "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)"
+NETWORK_TEXT = "must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)"
 
 Details = list[str]
 
@@ -72,10 +74,8 @@ def qualified_name(value: str) -> Details:
         return [f"{text} with an optional DNS subdomain prefix and '/' (e.g. 'example.com/MyName')"]
     problems: Details = []
     if len(parts) == 2:
-        if not parts[0]:
-            problems.append("prefix part must be non-empty")
-        else:
-            problems += [f"prefix part {text}" for text in dns_subdomain(parts[0])]
+        prefix_problems = dns_subdomain(parts[0]) if parts[0] else ["must be non-empty"]
+        problems += [f"prefix part {text}" for text in prefix_problems]
     name = parts[-1]
     if not name:
         problems.append("name part must be non-empty")
@@ -129,6 +129,17 @@ def port_name(value: str) -> Details:
     if value.startswith("-") or value.endswith("-"):
         problems.append("must not begin or end with a hyphen")
     return problems
+
+
+def relative_path(value: str) -> Details:
+    """Return the errors if *value* is an absolute path or contains ``..``."""
+    problems = ["must be a relative path"] if value.startswith("/") else []
+    return problems + path_without_backsteps(value)
+
+
+def path_without_backsteps(value: str) -> Details:
+    """Return the errors if the path *value* contains ``..``."""
+    return ["must not contain '..'"] if ".." in value.split("/") else []
 
 
 def percent(value: str) -> Details:

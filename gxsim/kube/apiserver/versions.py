@@ -59,9 +59,8 @@ def _convert_workload(obj: Object, version: str) -> None:
     if obj["kind"] == "Deployment" and version == "extensions/v1beta1":
         strategy = spec["strategy"] = dict(spec.get("strategy") or {})
         if strategy.get("type") in (None, "", "RollingUpdate"):
-            strategy["rollingUpdate"] = {"maxSurge": 1, "maxUnavailable": 1} | _non_null_fields(
-                strategy.get("rollingUpdate")
-            )
+            configured = _non_null_fields(strategy.get("rollingUpdate"))
+            strategy["rollingUpdate"] = {"maxSurge": 1, "maxUnavailable": 1} | configured
         if spec.get("progressDeadlineSeconds") is None:
             spec["progressDeadlineSeconds"] = _NO_DEADLINE_S
     on_delete_by_default = (("DaemonSet", "extensions/v1beta1"), ("StatefulSet", "apps/v1beta1"))
@@ -83,22 +82,18 @@ def _convert_ingress(obj: Object, version: str) -> None:
     if spec.get("backend") is not None:
         spec["defaultBackend"] = _convert_backend(spec["backend"])
     spec.pop("backend", None)
-    rules = []
-    for rule in spec.get("rules") or ():
-        http = rule.get("http")
-        if http:
-            paths = [
-                {
-                    "pathType": "ImplementationSpecific",
-                    **_non_null_fields(path),
-                    "backend": _convert_backend(path.get("backend") or {}),
-                }
-                for path in http.get("paths") or ()
-            ]
-            rule = {**rule, "http": {**http, "paths": paths}}
-        rules.append(rule)
-    if rules:
-        spec["rules"] = rules
+    if spec.get("rules"):
+        spec["rules"] = [_convert_rule(rule) for rule in spec["rules"]]
+
+
+def _convert_rule(rule: Object) -> Object:
+    if not rule.get("http"):
+        return rule
+    paths = []
+    for path in rule["http"].get("paths") or ():
+        backend = _convert_backend(path.get("backend") or {})
+        paths.append({"pathType": "ImplementationSpecific", **_non_null_fields(path), "backend": backend})
+    return {**rule, "http": {**rule["http"], "paths": paths}}
 
 
 def _convert_backend(backend: Object) -> Object:
@@ -107,10 +102,8 @@ def _convert_backend(backend: Object) -> Object:
         return backend
     port = backend.get("servicePort")
     named = {"name": port} if isinstance(port, str) and not port.isdecimal() else {"number": int(port or 0)}
-    return {
-        **_without(backend, "serviceName", "servicePort"),
-        "service": {"name": backend["serviceName"], "port": named},
-    }
+    service = {"name": backend["serviceName"], "port": named}
+    return {**_without(backend, "serviceName", "servicePort"), "service": service}
 
 
 def _convert_hpa(obj: Object, version: str) -> None:

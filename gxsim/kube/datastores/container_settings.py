@@ -206,9 +206,8 @@ def _expand_kubelet_variables(text: str, variables: Mapping[str, str]) -> str:
     """Expand ``$(NAME)`` and ``$$`` in *text* as the kubelet does, leaving unknown variables as they are."""
     if "$" not in text:
         return text
-    return _KUBELET_VARIABLE.sub(lambda match: variables.get(match[1], match[0]) if match[1] else "$", text)[
-        :MAX_VALUE_LENGTH
-    ]
+    expanded = _KUBELET_VARIABLE.sub(lambda match: variables.get(match[1], match[0]) if match[1] else "$", text)
+    return expanded[:MAX_VALUE_LENGTH]
 
 
 def expand_shell_variables(text: str, variables: Mapping[str, str]) -> str:

@@ -100,9 +100,8 @@ class _ServerFiles:
         """Judge one directory. Where its path or the image's version is ambiguous, one covered candidate is enough."""
         layouts = self._select_layouts(known)
         if layouts and all(self._has_rejected_mount(known, layout) for layout in layouts):
-            return DirectoryCoverage(
-                False, self._format_directory(layouts[0]), rejected_mount=layouts[0].rejected_mount
-            )
+            directory = self._format_directory(layouts[0])
+            return DirectoryCoverage(False, directory, rejected_mount=layouts[0].rejected_mount)
         configured = self._find_configured(known)
         if "ln -s" in self._settings.script or not all(path.startswith("/") and "$" not in path for path in configured):
             return None

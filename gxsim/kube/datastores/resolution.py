@@ -35,10 +35,10 @@ from gxsim.kube.state import NO_OWNER, ClusterState, Owner
 from gxsim.kube.state.ownership import live_owners
 from gxsim.model.catalogue import store_settings as known
 from gxsim.model.catalogue.store_rules import Promoter
-from gxsim.model.catalogue.store_settings import FAILOVER
 from gxsim.model.k8s.cluster import Configurations
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.storage import Store, find_deployed_store
+from gxsim.util.grouping import group_by
 from gxsim.util.kernels.quorum import majority
 
 MIN_GROUP_SIZE = 3  # fewer orderers are unlikely to be a network of their own
@@ -164,10 +164,8 @@ def _complete_store(
 
 def _build_ordering_services(state: ClusterState, neighbours: Sequence[Member]) -> Iterator[ResolvedStore]:
     """Yield a store for the orderers in each of the Model's groups, and one for all the others."""
-    by_group: dict[str, list[Member]] = {}
-    for member in neighbours:
-        if member.quorum and member.quorum.namespace_group:
-            by_group.setdefault(member.group.name if member.group else "", []).append(member)
+    all_orderers = (member for member in neighbours if member.quorum and member.quorum.namespace_group)
+    by_group = group_by(all_orderers, lambda member: member.group.name if member.group else "")
     for declared_name, orderers in by_group.items():
         store, rows = _build_store(orderers[0]), tuple(orderer.row for orderer in orderers)
         name = f"{orderers[0].owner.namespace}/{declared_name or store.quorum.namespace_group}"
@@ -208,12 +206,8 @@ def _build_voting_store(member: Member, neighbours: Sequence[Member]) -> Resolve
 
 def _find_voted_store(arbiter: Member, neighbours: Sequence[Member]) -> Member | None:
     """Return the workload in whose elections *arbiter* votes, which has the most similar name."""
-    candidates = [
-        other
-        for other in neighbours
-        if other.quorum and other.datastore.name == arbiter.datastore.name and not other.is_arbiter
-    ]
-    return _find_nearest(arbiter, candidates)
+    voters = (other for other in neighbours if other.quorum and not other.is_arbiter)
+    return _find_nearest(arbiter, [other for other in voters if other.datastore.name == arbiter.datastore.name])
 
 
 def _find_nearest(member: Member, candidates: Sequence[Member]) -> Member | None:
@@ -276,7 +270,8 @@ def _with_sentinel_failover(server: Member, neighbours: Sequence[Member]) -> Sto
     if sentinel is None or sentinel.rules.list_open_settings(is_clean=False):
         return server.rules
     failover = Value(sentinel.rules.failover_s(is_clean=False), Origin.CONFIGURED)
-    return replace(server.rules, values={**server.rules.values, FAILOVER.name: failover}, sentinels=sentinel.rules)
+    values = {**server.rules.values, known.FAILOVER.name: failover}
+    return replace(server.rules, values=values, sentinels=sentinel.rules)
 
 
 def _runs_alone(member: Member) -> bool:

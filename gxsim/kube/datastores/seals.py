@@ -44,9 +44,8 @@ def is_restarted_member(state: ClusterState, pod: int) -> bool:
     """Return True if the containers of *pod* have restarted, or it replaces a pod. Whoever adds a member unseals it."""
     if state.pod_restarts[pod]:
         return True
-    is_same_member = (pod_top_owners(state) == pod_top_owner(state, pod)) & (
-        state.pod_ordinal == state.pod_ordinal[pod]
-    )
+    has_same_owner = pod_top_owners(state) == pod_top_owner(state, pod)
+    is_same_member = has_same_owner & (state.pod_ordinal == state.pod_ordinal[pod])
     return bool((state.pod_created_s[is_same_member] < state.pod_created_s[pod]).any())
 
 

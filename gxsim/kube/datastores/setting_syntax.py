@@ -8,6 +8,8 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from functools import cache, lru_cache
 
+lazy import yaml  # start-up time: a snapshot in JSON does not need it
+
 from gxsim.kube.datastores.container_settings import expand_shell_variables
 from gxsim.model.catalogue.store_rules import Form, Scope, Setting
 from gxsim.util.nested_fields import field_at
@@ -76,8 +78,6 @@ def find_yaml_values(setting: Setting, text: str) -> Sequence[float | None]:
     """List the value that the YAML file *text* has at the ``yaml_path`` of *setting*. Zero leaves it unset."""
     if not all(f"{key}:" in text or f'"{key}":' in text for key in setting.yaml_path):
         return []
-    import yaml  # start-up time: a snapshot in JSON does not need it
-
     try:
         field = field_at(yaml.safe_load(text), *setting.yaml_path)
     except yaml.YAMLError, ValueError, RecursionError:

@@ -10,6 +10,7 @@ from typing import Any
 from msgspec import to_builtins
 from msgspec.structs import replace
 
+from gxsim.kube.apiserver.default_values import STORAGE_CLASS_ANNOTATION
 from gxsim.kube.apiserver.pod_defaults import default_image_pull_policy
 from gxsim.kube.apiserver.pod_requests import (
     effective_limits,
@@ -402,12 +403,19 @@ def decode_shared_fields(spec: kubernetes.PodSpec) -> dict[str, Any]:
 @cache_by_content
 def _shared_fields(spec: kubernetes.PodSpec) -> dict[str, Any]:
     containers, init_containers = spec.containers or (), spec.init_containers or ()
+    # Services find the named ports of sidecars, which are restartable init containers, since v1.33 (CHANGELOG-1.33).
+    sidecars = [container for container in init_containers if container.restart_policy == "Always"]
+    ports = [*(container.ports or ()) for container in (*containers, *sidecars)]
+    host_ports = []
+    for port in ports:
+        if port.host_port:
+            host_ports.append(HostPort(port.host_ip or "0.0.0.0", port.protocol, port.host_port))
     return {
         **_resource_totals(_resource_fields(to_builtins(spec))),
         "containers": tuple(map(_container, containers)),
         "init_containers": tuple(map(_container, init_containers)),
-        "host_ports": tuple(_host_ports(containers, init_containers)),
-        "named_ports": tuple(sorted(set(_named_ports(containers, init_containers)))),
+        "host_ports": tuple(host_ports),
+        "named_ports": tuple(sorted({(port.name, port.protocol) for port in ports if port.name})),
         "node_selector": _strings(spec.node_selector),
         "tolerations": _tolerations(spec.tolerations or ()),
         "topology_spread_constraints": tuple(map(topology_spread_constraint, spec.topology_spread_constraints or ())),
@@ -446,7 +454,7 @@ def storage_class_name(metadata: kubernetes.ObjectMeta, name: str | None) -> str
 
     Source: GetPersistentVolumeClaimClass in k8s.io/component-helpers storage/volume/helpers.go.
     """
-    return (metadata.annotations or {}).get("volume.beta.kubernetes.io/storage-class", name)
+    return (metadata.annotations or {}).get(STORAGE_CLASS_ANNOTATION, name)
 
 
 def requested_bytes(resources: kubernetes.Resources | None) -> int:
@@ -645,9 +653,7 @@ def _affinity_term(
     merged |= {Requirement(key, "NotIn", (labels[key],)) for key in mismatch_keys if key in labels}
     selector = label_selector(term.label_selector)
     if selector is not None and merged:
-        selector = LabelSelector(
-            tuple(requirement for requirement in selector.requirements if requirement not in merged)
-        )
+        selector = LabelSelector(tuple(rule for rule in selector.requirements if rule not in merged))
     return PodAffinityTerm(
         topology_key=term.topology_key or "",
         selector=selector,
@@ -671,30 +677,3 @@ def topology_spread_constraint(constraint: kubernetes.TopologySpreadConstraint) 
         node_taints_policy=constraint.node_taints_policy or "Ignore",
         match_label_keys=tuple(constraint.match_label_keys or ()),
     )
-
-
-def _host_ports(
-    containers: Sequence[kubernetes.Container], init_containers: Sequence[kubernetes.Container]
-) -> Iterator[HostPort]:
-    """Yield the host ports that the pod occupies."""
-    for port in _ports(containers, init_containers):
-        if port.host_port:
-            yield HostPort(port.host_ip or "0.0.0.0", port.protocol, port.host_port)
-
-
-def _named_ports(
-    containers: Sequence[kubernetes.Container], init_containers: Sequence[kubernetes.Container]
-) -> Iterator[tuple[str, str]]:
-    """Yield (name, protocol) for each named port. Services find those of sidecars since v1.33 (CHANGELOG-1.33)."""
-    for port in _ports(containers, init_containers):
-        if port.name:
-            yield port.name, port.protocol
-
-
-def _ports(
-    containers: Sequence[kubernetes.Container], init_containers: Sequence[kubernetes.Container]
-) -> Iterator[kubernetes.ContainerPort]:
-    """Yield the ports of the containers and of the sidecars, which are restartable init containers."""
-    sidecars = [c for c in init_containers if c.restart_policy == "Always"]
-    for container in (*containers, *sidecars):
-        yield from container.ports or ()

@@ -131,9 +131,8 @@ class NetworkPolicies:
         if not self:
             return np.ones((len(sources), len(targets)), bool)
         pairs, requested = _PairTable(self, sources, targets), PortSet.of(protocol, port)
-        return pairs.expand(
-            np.array([bool(requested & (ports.certain if certain else ports.possible)) for ports in pairs.ports])
-        )
+        are_open = [bool(requested & (ports.certain if certain else ports.possible)) for ports in pairs.ports]
+        return pairs.expand(np.array(are_open))
 
     def port_matrix(
         self, sources: Sequence[NetworkPeer], targets: Sequence[NetworkPeer]
@@ -233,9 +232,8 @@ class _PairTable:
         for row, end in enumerate(self._sources):
             if end.host_network:
                 unknown = target_nodes == 0 if end.node else slice(None)
-                result[row, unknown] = values[
-                    self._uncertain_offset + self._table[self._rows[row], self._columns[unknown]]
-                ]
+                by_rules = self._table[self._rows[row], self._columns[unknown]]
+                result[row, unknown] = values[self._uncertain_offset + by_rules]
                 if end.node:
                     result[row, target_nodes == nodes.get(end.node, -1)] = values[-1]
             for column in columns_of_pods.get(end, ()):
@@ -340,9 +338,8 @@ class _SideEvaluator:
         shared = tuple(id(policy) for policy in policies if not policy.namespace)
         first = [rule for rule, owner in enumerate(owners) if not policies[owner].namespace]
         if shared not in self._shared:
-            self._shared[shared] = _group_columns(
-                matches[first], self._peers.named_ports if named_ports is None else None
-            )[1]
+            kinds = self._peers.named_ports if named_ports is None else None
+            _, self._shared[shared] = _group_columns(matches[first], kinds)
         examples, indices = _group_columns(np.delete(matches, first, axis=0), self._shared[shared])
         isolating = {number for number, policy in enumerate(policies) if policy.tier == NAMESPACED}
         has_unread = any(policy.has_unread_siblings for policy in policies)

@@ -40,9 +40,7 @@ def enforcement_note(cluster: Cluster) -> Note | None:
     if own_kinds and not _has_plugin_policies(cluster):
         reason = f"snapshots omit {own_kinds[0].title()} policy kinds; assumed to have none"
         return Note(category=ASSUMED, subject=SUBJECT, reason=reason, about=ABOUT_SERVICES)
-    if not plugins.isdisjoint(ENFORCING) or AWS_AGENT in plugins:
-        return None
-    if _k3s_enforces(cluster):
+    if not plugins.isdisjoint(ENFORCING) or AWS_AGENT in plugins or _k3s_enforces(cluster):
         return None
     cause = ""
     if arguments := _k3s_arguments(cluster):

@@ -51,9 +51,7 @@ class PeerClass:
         if self.is_namespace_known:
             return YES if selection.namespaces.matches(self.namespace_labels) else NO
         requirements = selection.namespaces.requirements
-        by_name = LabelSelector(
-            tuple(requirement for requirement in requirements if requirement.key == NAMESPACE_LABEL)
-        )
+        by_name = LabelSelector(tuple(rule for rule in requirements if rule.key == NAMESPACE_LABEL))
         if not by_name.matches(self.namespace_labels):
             return NO
         return YES if by_name == selection.namespaces else MAYBE
@@ -135,9 +133,8 @@ class PeerClassifier:
         ports = tuple(port for port in end.named_ports if port[0] in self._port_names) if namespace else ()
         has_address = self._matches_pod_addresses if end.is_on_pod_network else bool(self.cuts)
         addresses = self._addresses.possible_addresses(end).widened(self.cuts) if has_address else Addresses()
-        nodes = (
-            self._distinct(self._addresses.possible_nodes(end)) if self._node_selectors or self._has_domains else None
-        )
+        tests_nodes = self._node_selectors or self._has_domains
+        nodes = self._distinct(self._addresses.possible_nodes(end)) if tests_nodes else None
         key = namespace, labels, ports, addresses, None if nodes is None else frozenset(nodes)
         if key not in self._classes:
             namespace_labels = {**self._namespaces.get(namespace, {}), NAMESPACE_LABEL: namespace}
@@ -192,12 +189,11 @@ class PeerPopulation:
             matches = np.array([example.match_location(peers) for example in examples], np.int8)[location_ids]
             for selection in peers.pods:
                 rows = self.selected(selection)
-                match = (
-                    [self.classes[row].match_namespace(selection) for row in rows]
-                    if self._has_unknown_namespaces
-                    else YES
-                )
-                matches[rows] = np.maximum(matches[rows], match)
+                if self._has_unknown_namespaces:
+                    by_namespace = [self.classes[row].match_namespace(selection) for row in rows]
+                    matches[rows] = np.maximum(matches[rows], by_namespace)
+                else:
+                    matches[rows] = YES
             self._matches[peers] = matches
         return self._matches[peers]
 
@@ -248,11 +244,8 @@ class ClusterAddresses:
             return (self._address_space - self._pod_network - self._node_addresses) or self._address_space
         nodes = self._named_nodes(end)
         if end.host_network:
-            return (
-                _union_if_all_known(map(self._node_address, nodes))
-                or self._node_addresses
-                or (self._address_space - self._pod_network)
-            )
+            addresses = _union_if_all_known(map(self._node_address, nodes))
+            return addresses or self._node_addresses or (self._address_space - self._pod_network)
         ranges = (self._pod_ranges.get(node.name, Addresses()) for node in nodes)
         return _union_if_all_known(ranges) or self._pod_network or (self._address_space - self._node_addresses)
 

@@ -3,16 +3,13 @@
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from functools import lru_cache
-from typing import TYPE_CHECKING
 
 from gxsim.kube.apiserver.default_values import DEFAULT_PROTOCOL
 from gxsim.kube.apiserver.syntax import is_ip_address
 from gxsim.model.k8s.cluster import ServicePort
 from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.pod import Pod, PodTemplate
-
-if TYPE_CHECKING:
-    from gxsim.kube.state import ClusterState
+lazy from gxsim.kube.state import ClusterState
 
 NamedPort = tuple[str, str, int]  # (name, protocol, number)
 

@@ -74,9 +74,8 @@ def allow_if_same_node(verdict: ConnectionVerdict) -> ConnectionVerdict:
     """Make a denial uncertain, for a hostNetwork source that may be on the same node as the target."""
     if verdict.allowed:
         return verdict
-    return replace(
-        verdict, allowed=True, is_certain=False, clause=(*verdict.clause, ", unless both run on the same node")
-    )
+    clause = *verdict.clause, ", unless both run on the same node"
+    return replace(verdict, allowed=True, is_certain=False, clause=clause)
 
 
 def _first_port(ports: PortSet) -> PortSet:
@@ -90,13 +89,11 @@ def _decisions_for(side: ConnectionSide, ports: PortSet) -> list[PortDecision]:
 
 def _explain_allowed(sides: Iterable[ConnectionSide], port: PortSet) -> ConnectionVerdict:
     """Explain which rules allow a connection to *port*."""
-    by_side = {
-        side.name: [decision for decision in _decisions_for(side, port) if decision.action == ACCEPT and decision.rule]
-        for side in sides
-    }
-    accepting = {
-        name: max(decisions, key=lambda decision: decision.match) for name, decisions in by_side.items() if decisions
-    }
+    accepting = {}
+    for side in sides:
+        decisions = [decision for decision in _decisions_for(side, port) if decision.action == ACCEPT and decision.rule]
+        if decisions:
+            accepting[side.name] = max(decisions, key=lambda decision: decision.match)
     if not accepting:
         return NO_POLICY
     clause = _join([(*_describe_rule(decision), f" allows the {name}") for name, decision in accepting.items()])
@@ -111,21 +108,16 @@ def _explain_denied(side: ConnectionSide, ports: PortSet) -> ConnectionVerdict:
     verdict = _with_deciders(ConnectionVerdict(allowed=False, side=side.name, clause=()), [denial])
     if denial.rule:
         return replace(verdict, clause=(*_describe_rule(denial), f" denies {TO_IT[side.name]}"))
-    clause = (
-        *_describe_policies(denial.policies),
-        f" {'does' if len(denial.policies) == 1 else 'do'} not allow {TO_IT[side.name]}",
-    )
+    verb = "does" if len(denial.policies) == 1 else "do"
+    clause = *_describe_policies(denial.policies), f" {verb} not allow {TO_IT[side.name]}"
     if not any(policy.rules(side.name) for policy in denial.policies):
         return replace(verdict, clause=clause)
     if (near_miss := _near_miss(side, denial.policies)) is None:
         return replace(verdict, clause=(*clause, " from this source") if side.name == INGRESS else clause)
     policy, rule = near_miss
     location: Clause = (rule.path,) if len(denial.policies) == 1 else (f"{rule.path} of ", policy)
-    return replace(
-        verdict,
-        near_miss=near_miss,
-        clause=(*clause, " on this port (", *location, f" allows {_ports_text(rule, side)})"),
-    )
+    clause = *clause, " on this port (", *location, f" allows {_ports_text(rule, side)})"
+    return replace(verdict, near_miss=near_miss, clause=clause)
 
 
 def _near_miss(side: ConnectionSide, policies: Sequence[NetworkPolicy]) -> tuple[NetworkPolicy, PolicyRule] | None:
@@ -152,10 +144,8 @@ def _explain_uncertain(side: ConnectionSide, port: PortSet) -> ConnectionVerdict
     isolating = [decision for decision in decisions if decision.may_yield_to_unread_policy]
     clause: Clause
     if unsupported:
-        clause = (
-            *_describe_policies(unsupported[0].policies[:1]),
-            f" (rules not simulated) may allow or deny {TO_IT[side.name]}",
-        )
+        policy = _describe_policies(unsupported[0].policies[:1])
+        clause = *policy, f" (rules not simulated) may allow or deny {TO_IT[side.name]}"
     elif unmatched:
         clause = *_describe_rule(unmatched[0]), f" depends on {_describe_missing_input(unmatched[0], side)}"
     elif isolating:
@@ -175,9 +165,8 @@ def _describe_missing_input(decision: PortDecision, side: ConnectionSide) -> str
     assert peers is not None
     kinds = {"address": peers.blocks, "node": peers.nodes, "domain name": peers.domain_names}
     missing = [name for name, given in kinds.items() if given] or ["namespace labels"]
-    return (
-        f"the {' or '.join(missing)} of the {'source' if side.name == INGRESS else 'target'}, which is not in the input"
-    )
+    end = "source" if side.name == INGRESS else "target"
+    return f"the {' or '.join(missing)} of the {end}, which is not in the input"
 
 
 def _with_deciders(verdict: ConnectionVerdict, decisions: Sequence[PortDecision]) -> ConnectionVerdict:

@@ -240,9 +240,8 @@ class Consolidator:
 
         After a failed trial, the others must also have gained capacity.
         """
-        if (needed := self.retry_slack.get(tuple(nodes))) and all(
-            map(le, self._precheck.measure_slack(nodes), needed, strict=False)
-        ):
+        needed = self.retry_slack.get(tuple(nodes))
+        if needed and all(map(le, self._precheck.measure_slack(nodes), needed, strict=False)):
             return False
         shapes = self._prices.find_cheaper_shapes([self._state.nodes[node] for node in nodes])
         return self._precheck.may_fit(nodes, shapes)

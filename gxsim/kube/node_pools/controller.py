@@ -26,15 +26,7 @@ from gxsim.kube.state.node_pools import INSTANCE_TERMINATED, Launch, PoolActivit
 from gxsim.model.k8s.cluster import Volume
 from gxsim.model.k8s.fit_error import NODE_AFFINITY_CONSTRAINTS, Constraint
 from gxsim.model.k8s.node import zone_of
-from gxsim.model.k8s.node_pool import (
-    Cloud,
-    NodeAutoscaler,
-    NodePool,
-    PoolRefusal,
-    RefusalCause,
-    Scaler,
-    find_pool,
-)
+from gxsim.model.k8s.node_pool import Cloud, NodeAutoscaler, NodePool, PoolRefusal, RefusalCause, Scaler, find_pool
 from gxsim.model.k8s.selectors import NodeSelector
 
 # A pod that is still Pending after this many nodes were launched for it will not run on another one either.

@@ -105,11 +105,10 @@ class NodeDecision:
 
     @property
     def action(self) -> ScaleDownAction:
-        if self.blockers:
-            if all(blocker.cause.is_unknown for blocker in self.blockers):
-                return ScaleDownAction.UNKNOWN
-            return ScaleDownAction.KEEP
-        return ScaleDownAction.REPLACE if self.replacement else ScaleDownAction.REMOVE
+        if not self.blockers:
+            return ScaleDownAction.REPLACE if self.replacement else ScaleDownAction.REMOVE
+        is_unknown = all(blocker.cause.is_unknown for blocker in self.blockers)
+        return ScaleDownAction.UNKNOWN if is_unknown else ScaleDownAction.KEEP
 
 
 def pods_to_move(state: ClusterState, nodes: Collection[int]) -> list[int]:
@@ -152,8 +151,7 @@ def evacuate(
     preference[list(avoid)] = range(len(avoid))
     left = []
     for pod, replacement in [(pod, trial.unbind(pod)) for pod in pods]:
-        diagnosis = trial.check(replacement).diagnosis
-        hosts = np.flatnonzero(diagnosis.codes[: len(preference)] == 0) if diagnosis.pod is None else np.zeros(0, int)
+        hosts = trial.check(replacement).find_hosts(len(preference))
         if len(hosts):
             trial.framework.bind(replacement, int(hosts[preference[hosts].argmax()]))
         else:

@@ -266,9 +266,8 @@ class NodeRemover:
         unneeded = list(self._decide(state, pools, nodes, now))
         activity.unneeded_s = {decision.node: activity.unneeded_s.get(decision.node, now) for decision in unneeded}
         names = {pool.name for pool in pools}
-        added_s = max(
-            (launch.requested_s for launch in self._launches.joined if launch.pool in names), default=-math.inf
-        )
+        launches = (launch for launch in self._launches.joined if launch.pool in names)
+        added_s = max((launch.requested_s for launch in launches), default=-math.inf)
         drains = 0
         for decision in unneeded:
             unneeded_until_s = activity.unneeded_s[decision.node] + flags.scale_down_unneeded_time_s

@@ -118,7 +118,7 @@ def plan_scale_up(
         left = [pod for pod in left if pod not in expendable]
         trial, left = cluster_autoscaler.scale_up(trial, groups, left, autoscaler.flags)
         left += expendable
-    refused = [pod for pod in left if not _fits_on_host(trial, pod)]
+    refused = [pod for pod in left if not trial.bind_to_host(trial.check(pod))]
     asked = pools if explains else ()
     refusals = _explain_refusals(trial, asked, blockers, refused)
     refusals |= _explain_refusals(trial, asked, blockers, stuck, are_stuck=True)
@@ -184,11 +184,6 @@ def record_launch(
     activity.launch_count += 1
     node = offering.build_node(name_new_node(state, pool, activity.launch_count))
     activity.starting.append(Launch(pool.name, node, offering, requested_s, requested_s + pool.start_s, pods, replaces))
-
-
-def _fits_on_host(trial: Trial, pod: int) -> bool:
-    """Bind *pod* to a node that exists or is starting, and return True if there is one."""
-    return trial.bind_to_host(trial.check(pod))
 
 
 def _find_blocker(state: ClusterState, pool: NodePool) -> RefusalCause | None:

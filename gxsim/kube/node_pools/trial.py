@@ -57,6 +57,12 @@ class PodFit(NamedTuple):
     coexists: Mask
     diagnosis: Diagnosis
 
+    def find_hosts(self, count: int) -> NDArray[np.intp]:
+        """Return those of the first *count* rows that pass all filters."""
+        if self.diagnosis.pod is not None:
+            return np.zeros(0, np.intp)
+        return np.flatnonzero(self.diagnosis.codes[:count] == 0)
+
 
 @dataclass(slots=True)
 class NewNode:
@@ -216,11 +222,7 @@ class Trial:
 
     def bind_to_host(self, fit: PodFit) -> bool:
         """Bind the pod to a node that exists or is starting, and return True. Return False if none has capacity."""
-        hosts = (
-            np.flatnonzero(fit.diagnosis.codes[: self.host_count] == 0)
-            if fit.diagnosis.pod is None
-            else np.zeros(0, int)
-        )
+        hosts = fit.find_hosts(self.host_count)
         if len(hosts):
             self.framework.bind(fit.pod, int(hosts[0]))
         return len(hosts) > 0

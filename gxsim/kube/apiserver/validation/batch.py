@@ -61,10 +61,8 @@ def cron_job_violations(obj: Object) -> FieldErrors:
         yield invalid("spec.schedule", schedule, detail)
     elif problem:
         yield invalid("spec.schedule", schedule, problem)
-    if zone is not None:
-        problem = time_zone_problem(zone)
-        if problem:
-            yield invalid("spec.timeZone", zone, problem)
+    if zone is not None and (problem := time_zone_problem(zone)):
+        yield invalid("spec.timeZone", zone, problem)
     yield from not_negative("spec.startingDeadlineSeconds", spec.get("startingDeadlineSeconds"))
     yield from required_one_of("spec.concurrencyPolicy", spec.get("concurrencyPolicy"), ("Allow", "Forbid", "Replace"))
     for field in ("successfulJobsHistoryLimit", "failedJobsHistoryLimit"):
@@ -83,12 +81,8 @@ def _job_spec_violations(path: str, spec: Object) -> FieldErrors:
     if policy is not None:
         for index, rule in enumerate(policy.get("rules") or ()):
             yield from _failure_rule_violations(f"{path}.podFailurePolicy.rules[{index}]", rule)
-    replacement = spec.get("podReplacementPolicy")
-    field_path = f"{path}.podReplacementPolicy"
-    if policy is not None:
-        yield from one_of(field_path, replacement, ("Failed",))
-    else:
-        yield from one_of(field_path, replacement, ("Failed", "TerminatingOrFailed"))
+    replacements = ("Failed", "TerminatingOrFailed") if policy is None else ("Failed",)
+    yield from one_of(f"{path}.podReplacementPolicy", spec.get("podReplacementPolicy"), replacements)
     template = spec.get("template") or {}
     yield from template_violations(f"{path}.template", template)
     restart, field_path = (template.get("spec") or {}).get("restartPolicy"), f"{path}.template.spec.restartPolicy"

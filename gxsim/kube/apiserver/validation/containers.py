@@ -14,9 +14,12 @@ from gxsim.kube.apiserver.field_errors import (
     not_supported,
     one_of,
     required,
+    required_fields,
     required_one_of,
+    required_well_formed,
+    well_formed,
 )
-from gxsim.kube.apiserver.syntax import config_key, dns_label, port_name, port_number, variable_name
+from gxsim.kube.apiserver.syntax import config_key, dns_label, port_name, port_number, relative_path, variable_name
 from gxsim.kube.apiserver.validation.resources import container_resource_violations
 from gxsim.kube.apiserver.validation.security import container_security_violations
 
@@ -87,8 +90,7 @@ def _container_violations(
     path: str, container: Object, spec: Object, *, volumes: Sequence[str], claims: list[str]
 ) -> FieldErrors:
     """Yield the errors of one container. *volumes* and *claims* name the pod's volumes and resource claims."""
-    if not container.get("image"):
-        yield required(f"{path}.image")
+    yield from required_fields(path, container, "image")
     yield from required_one_of(f"{path}.imagePullPolicy", container.get("imagePullPolicy"), _PULL_POLICIES)
     yield from one_of(f"{path}.restartPolicy", container.get("restartPolicy"), _RESTART_POLICIES)
     yield from one_of(f"{path}.terminationMessagePolicy", container.get("terminationMessagePolicy"), _MESSAGE_POLICIES)
@@ -121,12 +123,8 @@ def _port_violations(path: str, ports: Sequence[Object], *, host: bool) -> Field
                 yield duplicate(f"{field_path}.name", name)
             names.add(name)
         number, host_number = port.get("containerPort") or 0, port.get("hostPort") or 0
-        if not number:
-            yield required(f"{field_path}.containerPort")
-        else:
-            yield from each_invalid(f"{field_path}.containerPort", number, port_number(number))
-        if host_number:
-            yield from each_invalid(f"{field_path}.hostPort", host_number, port_number(host_number))
+        yield from required_well_formed(f"{field_path}.containerPort", number, port_number)
+        yield from well_formed(f"{field_path}.hostPort", host_number, port_number)
         # A template may omit the host port, which is defaulted when the pod is created.
         if host and host_number and number != host_number:
             detail = "must match `containerPort` when `hostNetwork` is true"
@@ -149,11 +147,7 @@ def _host_port_violations(path: str, containers: Sequence[Object]) -> FieldError
 
 def _variable_violations(path: str, variable: Object) -> FieldErrors:
     """Yield the errors of one entry of a container's ``env``."""
-    name = variable.get("name") or ""
-    if not name:
-        yield required(f"{path}.name")
-    else:
-        yield from each_invalid(f"{path}.name", name, variable_name(name))
+    yield from required_well_formed(f"{path}.name", variable.get("name"), variable_name)
     source = variable.get("valueFrom")
     if source is None:
         return
@@ -180,17 +174,8 @@ def _source_violations(path: str, kind: str, source: Object) -> FieldErrors:
         elif resource not in _RESOURCE_FIELDS and "hugepages-" not in resource:
             yield not_supported(f"{path}.resource", resource, _RESOURCE_FIELDS)
     else:
-        yield from key_reference_violations(path, source)
-
-
-def key_reference_violations(path: str, source: Object) -> FieldErrors:
-    """Yield the validation errors of a reference to a ConfigMap or Secret key."""
-    if not source.get("name"):
-        yield required(f"{path}.name")
-    if not source.get("key"):
-        yield required(f"{path}.key")
-    else:
-        yield from each_invalid(f"{path}.key", source["key"], config_key(source["key"]))
+        yield from required_fields(path, source, "name")
+        yield from required_well_formed(f"{path}.key", source.get("key"), config_key)
 
 
 def field_path_violations(path: str, field: str) -> FieldErrors:
@@ -207,11 +192,9 @@ def field_path_violations(path: str, field: str) -> FieldErrors:
 
 def _env_from_violations(path: str, source: Object) -> FieldErrors:
     sources = [field for field in ("configMapRef", "secretRef") if source.get(field) is not None]
-    if source.get("prefix"):
-        yield from each_invalid(f"{path}.prefix", source["prefix"], variable_name(source["prefix"]))
+    yield from well_formed(f"{path}.prefix", source.get("prefix"), variable_name)
     for field in sources:
-        if not source[field].get("name"):
-            yield required(f"{path}.{field}.name")
+        yield from required_fields(f"{path}.{field}", source[field], "name")
     if not sources:
         yield invalid(path, "", "must specify one of: `configMapRef` or `secretRef`")
     elif len(sources) > 1:
@@ -223,30 +206,18 @@ def _mount_violations(path: str, mounts: Sequence[Object], volumes: Sequence[str
     mount_paths: set[str] = set()
     for index, mount in enumerate(mounts):
         field_path, name, target = f"{path}[{index}]", mount.get("name") or "", mount.get("mountPath") or ""
-        if not name:
-            yield required(f"{field_path}.name")
+        yield from required_fields(field_path, mount, "name")
         if name not in volumes:
             yield not_found(f"{field_path}.name", name)
-        if not target:
-            yield required(f"{field_path}.mountPath")
+        yield from required_fields(field_path, mount, "mountPath")
         if target in mount_paths:
             yield invalid(f"{field_path}.mountPath", target, "must be unique")
         mount_paths.add(target)
         for field in ("subPath", "subPathExpr"):
-            if mount.get(field):
-                yield from relative_path_violations(f"{field_path}.{field}", mount[field])
+            yield from well_formed(f"{field_path}.{field}", mount.get(field), relative_path)
         if mount.get("subPath") and mount.get("subPathExpr"):
-            yield invalid(
-                f"{field_path}.subPathExpr", mount["subPathExpr"], "subPathExpr and subPath are mutually exclusive"
-            )
-
-
-def relative_path_violations(path: str, value: str) -> FieldErrors:
-    """Yield an error if *value* is an absolute path or contains ``..``."""
-    if value.startswith("/"):
-        yield invalid(path, value, "must be a relative path")
-    if ".." in value.split("/"):
-        yield invalid(path, value, "must not contain '..'")
+            detail = "subPathExpr and subPath are mutually exclusive"
+            yield invalid(f"{field_path}.subPathExpr", mount["subPathExpr"], detail)
 
 
 def _probe_violations(path: str, probe: Object, kind: str) -> FieldErrors:
@@ -274,11 +245,10 @@ def _handler_violations(path: str, handler: Object, kinds: Sequence[str]) -> Fie
         yield forbidden(f"{path}.{kind}", "may not specify more than 1 handler type")
     for kind in types[:1]:
         field_path, action = f"{path}.{kind}", handler[kind]
-        if kind == "exec" and not action.get("command"):
-            yield required(f"{field_path}.command")
+        if kind == "exec":
+            yield from required_fields(field_path, action, "command")
         if kind == "httpGet":
-            if not action.get("path"):
-                yield required(f"{field_path}.path")
+            yield from required_fields(field_path, action, "path")
             yield from required_one_of(f"{field_path}.scheme", action.get("scheme"), ("HTTP", "HTTPS"))
         if kind in ("httpGet", "tcpSocket", "grpc"):
             yield from target_port_violations(f"{field_path}.port", action.get("port"))

@@ -4,13 +4,13 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from gxsim.kube.apiserver.field_errors import (
-    FieldError,
     FieldErrors,
     each_invalid,
     forbidden,
     invalid_choice,
     required,
     too_long,
+    well_formed,
 )
 from gxsim.kube.apiserver.kinds import lookup_kind
 from gxsim.kube.apiserver.syntax import dns_label, dns_subdomain, label_value, path_segment, qualified_name
@@ -44,9 +44,9 @@ def metadata_violations(obj: Object) -> FieldErrors:
         yield from each_invalid("metadata.name", name, problems)
     elif not metadata.get("generateName"):
         yield required("metadata.name", "name or generateName is required")
-    declared, namespace = lookup_kind(obj), metadata.get("namespace")
-    if namespace and declared and declared.namespaced:
-        yield from each_invalid("metadata.namespace", namespace, dns_label(namespace))
+    declared = lookup_kind(obj)
+    if declared and declared.namespaced:
+        yield from well_formed("metadata.namespace", metadata.get("namespace"), dns_label)
     yield from label_violations("metadata.labels", metadata.get("labels"))
     yield from annotation_violations("metadata.annotations", metadata.get("annotations"))
 
@@ -72,10 +72,14 @@ def selector_violations(path: str, selector: Object | None) -> FieldErrors:
         return
     yield from label_violations(f"{path}.matchLabels", selector.get("matchLabels"))
     for index, term in enumerate(selector.get("matchExpressions") or ()):
-        yield from _expression_violations(f"{path}.matchExpressions[{index}]", term)
+        term_path = f"{path}.matchExpressions[{index}]"
+        yield from requirement_violations(term_path, term)
+        for position, value in enumerate(term.get("values") or ()):
+            yield from each_invalid(f"{term_path}.values[{position}]", value, label_value(value))
 
 
-def _expression_violations(path: str, term: Object) -> FieldErrors:
+def requirement_violations(path: str, term: Object, *, for_nodes: bool = False) -> FieldErrors:
+    """Yield the errors in the operator and key of one of ``matchExpressions``. Only nodes allow Gt and Lt."""
     operator, values = term.get("operator"), term.get("values") or []
     if operator in ("In", "NotIn"):
         if not values:
@@ -83,12 +87,13 @@ def _expression_violations(path: str, term: Object) -> FieldErrors:
     elif operator in ("Exists", "DoesNotExist"):
         if values:
             yield forbidden(f"{path}.values", "may not be specified when `operator` is 'Exists' or 'DoesNotExist'")
+    elif for_nodes and operator in ("Gt", "Lt"):
+        if len(values) != 1:
+            yield required(f"{path}.values", "must be specified single value when `operator` is 'Lt' or 'Gt'")
     else:
         yield invalid_choice(f"{path}.operator", operator or "", "not a valid selector operator")
     key = term.get("key") or ""
     yield from each_invalid(f"{path}.key", key, qualified_name(key))
-    for index, value in enumerate(values):
-        yield from each_invalid(f"{path}.values[{index}]", value, label_value(value))
 
 
 def matches(selector: Object, labels: Object) -> bool:
@@ -98,8 +103,3 @@ def matches(selector: Object, labels: Object) -> bool:
         terms.append(Requirement(term.get("key") or "", term.get("operator"), tuple(term.get("values") or ())))
     labels = {key: value or "" for key, value in labels.items()}
     return all(term.operator in LABEL_OPERATORS and term.matches(labels) for term in terms)
-
-
-def subdomain_violations(path: str, value: str | None) -> list[FieldError]:
-    """Return the errors if *value* is set and is not an RFC 1123 subdomain."""
-    return list(each_invalid(path, value, dns_subdomain(value))) if value else []

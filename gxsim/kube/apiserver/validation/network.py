@@ -1,6 +1,5 @@
 """Validate NetworkPolicies and Ingresses."""
 
-import ipaddress
 from collections.abc import Mapping, Sequence
 from typing import Any
 
@@ -12,8 +11,11 @@ from gxsim.kube.apiserver.field_errors import (
     not_supported,
     one_of,
     required,
+    required_well_formed,
+    well_formed,
 )
 from gxsim.kube.apiserver.syntax import (
+    NETWORK_TEXT,
     dns_label,
     dns_subdomain,
     is_ip_address,
@@ -23,7 +25,7 @@ from gxsim.kube.apiserver.syntax import (
     wildcard_subdomain,
 )
 from gxsim.kube.apiserver.validation.containers import target_port_violations
-from gxsim.kube.apiserver.validation.metadata import selector_violations, subdomain_violations
+from gxsim.kube.apiserver.validation.metadata import selector_violations
 
 Object = Mapping[str, Any]
 
@@ -32,7 +34,6 @@ _POLICY_TYPES = ("Ingress", "Egress")
 _PATH_TYPES = ("Exact", "ImplementationSpecific", "Prefix")
 _PATH_SEQUENCES = ("//", "/./", "/../", "%2f", "%2F")
 _PATH_ENDINGS = ("/..", "/.")
-_NETWORK_TEXT = "must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)"
 
 
 def network_policy_violations(obj: Object) -> FieldErrors:
@@ -63,15 +64,14 @@ def ingress_violations(obj: Object) -> FieldErrors:
     if backend is not None:
         yield from _backend_violations("spec.defaultBackend", backend)
     for index, rule in enumerate(rules):
-        yield from _host_violations(f"spec.rules[{index}].host", rule.get("host") or "")
+        yield from well_formed(f"spec.rules[{index}].host", rule.get("host"), _rule_host)
         if rule.get("http") is not None:
             yield from _paths_violations(f"spec.rules[{index}].http.paths", rule["http"].get("paths") or ())
     for index, entry in enumerate(spec.get("tls") or ()):
         for position, host in enumerate(entry.get("hosts") or ()):
-            rule = wildcard_subdomain if "*" in host else dns_subdomain
-            yield from each_invalid(f"spec.tls[{index}].hosts[{position}]", host, rule(host))
-        yield from subdomain_violations(f"spec.tls[{index}].secretName", entry.get("secretName"))
-    yield from subdomain_violations("spec.ingressClassName", spec.get("ingressClassName"))
+            yield from each_invalid(f"spec.tls[{index}].hosts[{position}]", host, _host_name(host))
+        yield from well_formed(f"spec.tls[{index}].secretName", entry.get("secretName"), dns_subdomain)
+    yield from well_formed("spec.ingressClassName", spec.get("ingressClassName"), dns_subdomain)
 
 
 def _policy_port_violations(path: str, port: Object) -> FieldErrors:
@@ -112,31 +112,22 @@ def _block_violations(path: str, block: Object) -> FieldErrors:
         return
     outer = parse_cidr(text)
     if outer is None:
-        yield invalid(f"{path}.cidr", text, _NETWORK_TEXT)
+        yield invalid(f"{path}.cidr", text, NETWORK_TEXT)
         return
     for index, part in enumerate(block.get("except") or ()):
         inner = parse_cidr(part)
         if inner is None:
-            yield invalid(f"{path}.except[{index}]", part, _NETWORK_TEXT)
-        elif not _is_strict_subnet(inner, outer):
+            yield invalid(f"{path}.except[{index}]", part, NETWORK_TEXT)
+        elif inner.network_address not in outer or inner.prefixlen <= outer.prefixlen:
             yield invalid(f"{path}.except[{index}]", part, "must be a strict subset of `cidr`")
 
 
-def _is_strict_subnet(
-    inner: ipaddress.IPv4Network | ipaddress.IPv6Network, outer: ipaddress.IPv4Network | ipaddress.IPv6Network
-) -> bool:
-    return inner.version == outer.version and inner.prefixlen > outer.prefixlen and inner.network_address in outer
+def _host_name(host: str) -> list[str]:
+    return wildcard_subdomain(host) if "*" in host else dns_subdomain(host)
 
 
-def _host_violations(path: str, host: str) -> FieldErrors:
-    if not host:
-        return
-    if is_ip_address(host):
-        yield invalid(path, host, "must be a DNS name, not an IP address")
-    elif "*" in host:
-        yield from each_invalid(path, host, wildcard_subdomain(host))
-    else:
-        yield from each_invalid(path, host, dns_subdomain(host))
+def _rule_host(host: str) -> list[str]:
+    return ["must be a DNS name, not an IP address"] if is_ip_address(host) else _host_name(host)
 
 
 def _paths_violations(path: str, entries: Sequence[Object]) -> FieldErrors:
@@ -174,10 +165,7 @@ def _backend_violations(path: str, backend: Object) -> FieldErrors:
     if service is not None and resource is not None:
         yield invalid(path, "", "cannot set both resource and service backends")
     elif service is not None:
-        if not service.get("name"):
-            yield required(f"{path}.service.name")
-        else:
-            yield from each_invalid(f"{path}.service.name", service["name"], dns_label(service["name"]))
+        yield from required_well_formed(f"{path}.service.name", service.get("name"), dns_label)
         yield from _backend_port_violations(path, service.get("port") or {})
     elif resource is None:
         yield invalid(path, "", "resource or service backend is required")

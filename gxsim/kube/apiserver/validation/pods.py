@@ -12,10 +12,11 @@ from gxsim.kube.apiserver.field_errors import (
     one_of,
     required,
     required_one_of,
+    well_formed,
 )
-from gxsim.kube.apiserver.syntax import dns_label, is_ip_address, qualified_name
+from gxsim.kube.apiserver.syntax import ADDRESS_TEXT, dns_label, dns_subdomain, is_ip_address, qualified_name
 from gxsim.kube.apiserver.validation.containers import containers_violations
-from gxsim.kube.apiserver.validation.metadata import annotation_violations, label_violations, subdomain_violations
+from gxsim.kube.apiserver.validation.metadata import annotation_violations, label_violations
 from gxsim.kube.apiserver.validation.resources import pod_resource_violations
 from gxsim.kube.apiserver.validation.scheduling import scheduling_violations
 from gxsim.kube.apiserver.validation.security import pod_security_violations
@@ -79,17 +80,14 @@ def _dns_violations(path: str, spec: Object) -> FieldErrors:
 def _naming_violations(path: str, spec: Object) -> FieldErrors:
     """Yield the errors of a pod's hostname, subdomain and hostAliases, and of the names that it refers to."""
     for field in ("hostname", "subdomain"):
-        if spec.get(field):
-            yield from each_invalid(f"{path}.{field}", spec[field], dns_label(spec[field]))
+        yield from well_formed(f"{path}.{field}", spec.get(field), dns_label)
     for field in ("serviceAccountName", "runtimeClassName", "priorityClassName"):
-        yield from subdomain_violations(f"{path}.{field}", spec.get(field))
-    if spec.get("schedulerName"):
-        yield from each_invalid(f"{path}.schedulerName", spec["schedulerName"], qualified_name(spec["schedulerName"]))
+        yield from well_formed(f"{path}.{field}", spec.get(field), dns_subdomain)
+    yield from well_formed(f"{path}.schedulerName", spec.get("schedulerName"), qualified_name)
     for index, alias in enumerate(spec.get("hostAliases") or ()):
-        field_path = f"{path}.hostAliases[{index}]"
-        if not is_ip_address(alias.get("ip") or ""):
-            detail = "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)"
-            yield invalid(f"{field_path}.ip", alias.get("ip") or "", detail)
+        address = alias.get("ip") or ""
+        if not is_ip_address(address):
+            yield invalid(f"{path}.hostAliases[{index}].ip", address, ADDRESS_TEXT)
 
 
 def _gate_violations(path: str, spec: Object) -> FieldErrors:

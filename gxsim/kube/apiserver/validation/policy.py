@@ -14,7 +14,10 @@ from gxsim.kube.apiserver.field_errors import (
     not_supported,
     one_of,
     required,
+    required_fields,
+    required_well_formed,
     too_long,
+    well_formed,
 )
 from gxsim.kube.apiserver.pod_requests import read_resources
 from gxsim.kube.apiserver.syntax import config_key, dns_subdomain, path_segment
@@ -63,7 +66,10 @@ def quota_violations(obj: Object) -> FieldErrors:
             yield invalid(path, name, "must be a standard resource for quota")
         yield from amount_violations(path, name, quantity)
     scopes = spec.get("scopes") or []
-    yield from _scope_violations("spec.scopes", scopes, set(scopes), hard.keys())
+    for scope in sorted(set(scopes)):
+        yield from _scope_violations("spec.scopes", scopes, scope, hard.keys())
+    if any(conflict.issubset(scopes) for conflict in _CONFLICTS):
+        yield invalid("spec.scopes", scopes, "conflicting scopes")
     terms = (spec.get("scopeSelector") or {}).get("matchExpressions") or []
     path = "spec.scopeSelector.matchExpressions"
     for term in terms:
@@ -72,27 +78,18 @@ def quota_violations(obj: Object) -> FieldErrors:
         yield invalid(path, terms, "conflicting scopes")
 
 
-def _scope_violations(path: str, reported_value: Any, scopes: set[str], limited_resources: Any) -> FieldErrors:
-    """Yield the errors of quota *scopes* that are unknown, conflict, or do not support *limited_resources*.
-
-    *reported_value* is the value to print in the messages.
-    """
-    for scope in sorted(scopes):
-        if scope not in _SCOPES:
-            yield invalid_choice(path, reported_value, "unsupported scope")
-        elif any(name not in _SCOPE_RESOURCES[scope] for name in limited_resources if _is_quota_standard(name)):
-            yield invalid(path, reported_value, "unsupported scope applied to resource")
-    if any(conflict <= scopes for conflict in _CONFLICTS):
-        yield invalid(path, reported_value, "conflicting scopes")
+def _scope_violations(path: str, reported_value: Any, scope: str, limited_resources: Any) -> FieldErrors:
+    """Yield an error that prints *reported_value* if *scope* is unknown or does not support *limited_resources*."""
+    if scope not in _SCOPES:
+        yield invalid_choice(path, reported_value, "unsupported scope")
+    elif any(name not in _SCOPE_RESOURCES[scope] for name in limited_resources if _is_quota_standard(name)):
+        yield invalid(path, reported_value, "unsupported scope applied to resource")
 
 
 def _scope_term_violations(path: str, term: Object, limited_resources: Any) -> FieldErrors:
     """Yield the errors of one ``scopeSelector`` expression in a quota that limits *limited_resources*."""
     scope, operator, values = term.get("scopeName") or "", term.get("operator"), term.get("values") or []
-    if scope not in _SCOPES:
-        yield invalid_choice(f"{path}.scopeName", scope, "unsupported scope")
-    elif any(name not in _SCOPE_RESOURCES[scope] for name in limited_resources if _is_quota_standard(name)):
-        yield invalid(f"{path}.scopeName", scope, "unsupported scope applied to resource")
+    yield from _scope_violations(f"{path}.scopeName", scope, scope, limited_resources)
     if scope in _EXISTS_ONLY and operator != "Exists":
         kinds = [f"ResourceQuotaScope{name}" for name in _EXISTS_ONLY]
         detail = f"must be 'Exists' when scope is any of {', '.join(kinds[:-1])} or {kinds[-1]}"
@@ -222,10 +219,7 @@ def binding_violations(obj: Object) -> FieldErrors:
     kinds = ("ClusterRole",) if cluster else ("Role", "ClusterRole")
     if role.get("kind") not in kinds:
         yield not_supported("roleRef.kind", role.get("kind") or "", kinds)
-    if not role.get("name"):
-        yield required("roleRef.name")
-    else:
-        yield from each_invalid("roleRef.name", role["name"], path_segment(role["name"]))
+    yield from required_well_formed("roleRef.name", role.get("name"), path_segment)
     for index, subject in enumerate(obj.get("subjects") or ()):
         yield from _subject_violations(f"subjects[{index}]", subject, cluster=cluster)
 
@@ -233,11 +227,9 @@ def binding_violations(obj: Object) -> FieldErrors:
 def _subject_violations(path: str, subject: Object, *, cluster: bool) -> FieldErrors:
     """Yield the errors of an RBAC *subject*. *cluster* means that it is in a ClusterRoleBinding."""
     kind, name, group = subject.get("kind"), subject.get("name") or "", subject.get("apiGroup") or ""
-    if not name:
-        yield required(f"{path}.name")
+    yield from required_fields(path, subject, "name")
     if kind == "ServiceAccount":
-        if name:
-            yield from each_invalid(f"{path}.name", name, dns_subdomain(name))
+        yield from well_formed(f"{path}.name", name, dns_subdomain)
         if group:
             yield not_supported(f"{path}.apiGroup", group, ("",))
         if cluster and not subject.get("namespace"):

@@ -16,6 +16,7 @@ from gxsim.kube.apiserver.field_errors import (
 from gxsim.kube.apiserver.pod_requests import (
     Quantities,
     container_quantities,
+    declared_resources,
     is_extended,
     is_pod_level,
     read_resources,
@@ -73,8 +74,7 @@ def all_resource_violations(pod_spec: Object) -> FieldErrors:
 
 def pod_resource_violations(path: str, pod_spec: Object) -> FieldErrors:
     """Yield the validation errors of pod-level resources."""
-    resources = pod_spec.get("resources") or {}
-    limits, requests = (read_resources(resources.get(part)) for part in ("limits", "requests"))
+    limits, requests = declared_resources(pod_spec, "limits"), declared_resources(pod_spec, "requests")
     for part, amounts in (("limits", limits), ("requests", requests)):
         for name, quantity in amounts.items():
             if not is_pod_level(name):
@@ -88,7 +88,7 @@ def pod_resource_violations(path: str, pod_spec: Object) -> FieldErrors:
             yield invalid(f"{path}.requests[{name}]", str(requests[name]), detail)
     for group in ("containers", "initContainers"):
         for index, container in enumerate(pod_spec.get(group) or ()):
-            for name, limit in read_resources((container.get("resources") or {}).get("limits")).items():
+            for name, limit in declared_resources(container, "limits").items():
                 if name in limits and limit.value > limits[name].value:
                     detail = f"must be less than or equal to pod limits of {limits[name]}"
                     yield invalid(f"{path}.{group}[{index}][{name}].limits", str(limit), detail)

@@ -3,7 +3,15 @@
 from collections.abc import Mapping
 from typing import Any
 
-from gxsim.kube.apiserver.field_errors import FieldErrors, forbidden, invalid, invalid_choice, one_of, required
+from gxsim.kube.apiserver.field_errors import (
+    FieldErrors,
+    forbidden,
+    invalid,
+    invalid_choice,
+    one_of,
+    required,
+    required_fields,
+)
 from gxsim.kube.apiserver.validation.int_or_percent import count_or_percent_violations, max_percent_violations
 from gxsim.kube.apiserver.validation.metadata import selector_violations
 from gxsim.util.units import parse_quantity
@@ -32,10 +40,7 @@ def hpa_violations(obj: Object) -> FieldErrors:
         yield invalid("spec.maxReplicas", max_replicas, "must be greater than 0")
     if min_replicas is not None and max_replicas < min_replicas:
         yield invalid("spec.maxReplicas", max_replicas, "must be greater than or equal to `minReplicas`")
-    target = spec.get("scaleTargetRef") or {}
-    for field in ("kind", "name"):
-        if not target.get(field):
-            yield required(f"spec.scaleTargetRef.{field}")
+    yield from required_fields("spec.scaleTargetRef", spec.get("scaleTargetRef") or {}, "kind", "name")
     usage = spec.get("targetCPUUtilizationPercentage")
     if usage is not None and usage < 1:
         # autoscaling/v1 is validated as the equivalent v2 metric.

@@ -13,9 +13,10 @@ from gxsim.kube.apiserver.field_errors import (
     not_supported,
     one_of,
     required,
+    well_formed,
 )
 from gxsim.kube.apiserver.syntax import dns_label, dns_subdomain, label_value, qualified_name
-from gxsim.kube.apiserver.validation.metadata import label_violations, selector_violations
+from gxsim.kube.apiserver.validation.metadata import label_violations, requirement_violations, selector_violations
 
 Object = Mapping[str, Any]
 
@@ -30,8 +31,7 @@ _INCLUSION = ("Honor", "Ignore")
 def scheduling_violations(path: str, spec: Object) -> FieldErrors:
     """Yield the validation errors of a pod spec's scheduling fields."""
     yield from label_violations(f"{path}.nodeSelector", spec.get("nodeSelector"))
-    if spec.get("nodeName"):
-        yield from each_invalid(f"{path}.nodeName", spec["nodeName"], dns_subdomain(spec["nodeName"]))
+    yield from well_formed(f"{path}.nodeName", spec.get("nodeName"), dns_subdomain)
     affinity = spec.get("affinity") or {}
     yield from _node_affinity_violations(f"{path}.affinity.nodeAffinity", affinity.get("nodeAffinity") or {})
     for kind in ("podAffinity", "podAntiAffinity"):
@@ -61,7 +61,7 @@ def _node_affinity_violations(path: str, affinity: Object) -> FieldErrors:
 
 def _node_term_violations(path: str, term: Object) -> FieldErrors:
     for index, expression in enumerate(term.get("matchExpressions") or ()):
-        yield from _node_expression_violations(f"{path}.matchExpressions[{index}]", expression)
+        yield from requirement_violations(f"{path}.matchExpressions[{index}]", expression, for_nodes=True)
     for index, field in enumerate(term.get("matchFields") or ()):
         field_path = f"{path}.matchFields[{index}]"
         if field.get("operator") not in ("In", "NotIn"):
@@ -71,24 +71,6 @@ def _node_term_violations(path: str, term: Object) -> FieldErrors:
             yield required(f"{field_path}.values", detail)
         if field.get("key") != "metadata.name":
             yield invalid(f"{field_path}.key", field.get("key") or "", "not a valid field selector key")
-
-
-def _node_expression_violations(path: str, expression: Object) -> FieldErrors:
-    operator, values = expression.get("operator"), expression.get("values") or []
-    if operator in ("In", "NotIn"):
-        if not values:
-            yield required(f"{path}.values", "must be specified when `operator` is 'In' or 'NotIn'")
-    elif operator in ("Exists", "DoesNotExist"):
-        if values:
-            detail = "may not be specified when `operator` is 'Exists' or 'DoesNotExist'"
-            yield forbidden(f"{path}.values", detail)
-    elif operator in ("Gt", "Lt"):
-        if len(values) != 1:
-            yield required(f"{path}.values", "must be specified single value when `operator` is 'Lt' or 'Gt'")
-    else:
-        yield invalid_choice(f"{path}.operator", operator or "", "not a valid selector operator")
-    key = expression.get("key") or ""
-    yield from each_invalid(f"{path}.key", key, qualified_name(key))
 
 
 def _pod_affinity_violations(path: str, affinity: Object) -> FieldErrors:
@@ -138,9 +120,8 @@ def _label_key_violations(path: str, term: Object, fields: Sequence[str]) -> Fie
 def _toleration_violations(path: str, toleration: Object) -> FieldErrors:
     key, operator = toleration.get("key") or "", toleration.get("operator") or ""
     value, effect = toleration.get("value") or "", toleration.get("effect") or ""
-    if key:
-        yield from each_invalid(f"{path}.key", key, qualified_name(key))
-    elif operator != "Exists":
+    yield from well_formed(f"{path}.key", key, qualified_name)
+    if not key and operator != "Exists":
         detail = 'operator must be Exists when `key` is empty, which means "match all values and all keys"'
         yield invalid(f"{path}.operator", operator, detail)
     if toleration.get("tolerationSeconds") is not None and effect != "NoExecute":

@@ -12,8 +12,17 @@ from gxsim.kube.apiserver.field_errors import (
     one_of,
     required,
     required_one_of,
+    required_well_formed,
 )
-from gxsim.kube.apiserver.syntax import dns_label, dns_subdomain, is_ip_address, parse_cidr, port_number
+from gxsim.kube.apiserver.syntax import (
+    ADDRESS_TEXT,
+    NETWORK_TEXT,
+    dns_label,
+    dns_subdomain,
+    is_ip_address,
+    parse_cidr,
+    port_number,
+)
 from gxsim.kube.apiserver.validation.containers import PROTOCOLS, target_port_violations
 from gxsim.kube.apiserver.validation.metadata import label_violations
 
@@ -23,8 +32,6 @@ _TYPES = ("ClusterIP", "ExternalName", "LoadBalancer", "NodePort")
 _TRAFFIC = ("Cluster", "Local")
 _FAMILIES = ("IPv4", "IPv6")
 _MAX_AFFINITY_S = 86_400
-_ADDRESS_TEXT = "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)"
-_NETWORK_TEXT = "must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)"
 
 
 def service_violations(obj: Object) -> FieldErrors:
@@ -79,18 +86,12 @@ def taken_node_port_violations(obj: Object, taken: Collection[int]) -> FieldErro
 
 
 def _external_name_violations(spec: Object) -> FieldErrors:
-    for field, named_as in (
-        ("clusterIP", "clusterIPs"),
-        ("ipFamilies", "ipFamilies"),
-        ("ipFamilyPolicy", "ipFamilyPolicy"),
-    ):
+    reported_names = {"clusterIP": "clusterIPs", "ipFamilies": "ipFamilies", "ipFamilyPolicy": "ipFamilyPolicy"}
+    for field, named_as in reported_names.items():
         if spec.get(field):
             yield forbidden(f"spec.{named_as}", "may not be set for ExternalName services")
     name = (spec.get("externalName") or "").removesuffix(".")
-    if not name:
-        yield required("spec.externalName")
-    else:
-        yield from each_invalid("spec.externalName", name, dns_subdomain(name))
+    yield from required_well_formed("spec.externalName", name, dns_subdomain)
 
 
 def _port_violations(ports: Sequence[Object], kind: str) -> FieldErrors:
@@ -151,10 +152,10 @@ def _address_violations(spec: Object) -> FieldErrors:
     if address == "None" and kind in ("LoadBalancer", "NodePort"):
         yield invalid("spec.clusterIPs[0]", "None", f"may not be set to 'None' for {kind} services")
     elif address and address != "None" and not is_ip_address(address):
-        yield invalid("spec.clusterIPs[0]", address, _ADDRESS_TEXT)
+        yield invalid("spec.clusterIPs[0]", address, ADDRESS_TEXT)
     for index, external in enumerate(spec.get("externalIPs") or ()):
         if not is_ip_address(external):
-            yield invalid(f"spec.externalIPs[{index}]", external, _ADDRESS_TEXT)
+            yield invalid(f"spec.externalIPs[{index}]", external, ADDRESS_TEXT)
     policy = spec.get("ipFamilyPolicy")
     yield from one_of("spec.ipFamilyPolicy", policy, ("SingleStack", "PreferDualStack", "RequireDualStack"))
     for index, family in enumerate(spec.get("ipFamilies") or ()):
@@ -184,4 +185,4 @@ def _balancer_violations(spec: Object) -> FieldErrors:
             yield forbidden(f"spec.{field}", "may only be used when `type` is 'LoadBalancer'")
     for index, source in enumerate(spec.get("loadBalancerSourceRanges") or ()):
         if balanced and parse_cidr(source.strip()) is None:
-            yield invalid(f"spec.loadBalancerSourceRanges[{index}]", source, _NETWORK_TEXT)
+            yield invalid(f"spec.loadBalancerSourceRanges[{index}]", source, NETWORK_TEXT)

@@ -5,17 +5,19 @@ from typing import Any
 
 from gxsim.kube.apiserver.field_errors import (
     FieldErrors,
-    each_invalid,
     forbidden,
     invalid,
     not_supported,
     one_of,
     required,
+    required_fields,
     required_one_of,
+    required_well_formed,
+    well_formed,
 )
-from gxsim.kube.apiserver.pod_requests import read_resources
-from gxsim.kube.apiserver.syntax import qualified_name
-from gxsim.kube.apiserver.validation.metadata import selector_violations, subdomain_violations
+from gxsim.kube.apiserver.pod_requests import declared_resources, read_resources
+from gxsim.kube.apiserver.syntax import dns_subdomain, path_without_backsteps, qualified_name
+from gxsim.kube.apiserver.validation.metadata import selector_violations
 from gxsim.kube.apiserver.validation.scheduling import node_selector_violations
 
 Object = Mapping[str, Any]
@@ -61,12 +63,12 @@ def claim_spec_violations(path: str, spec: Object) -> FieldErrors:
         yield required(f"{path}.accessModes", "at least 1 access mode is required")
     yield from selector_violations(f"{path}.selector", spec.get("selector"))
     yield from _access_mode_violations(path, spec)
-    storage = read_resources((spec.get("resources") or {}).get("requests")).get("storage")
+    storage = declared_resources(spec, "requests").get("storage")
     if storage is None:
         yield required(f"{path}.resources[storage]")
     elif storage.value <= 0:
         yield invalid(f"{path}.resources[storage]", str(storage), "must be greater than zero")
-    yield from subdomain_violations(f"{path}.storageClassName", spec.get("storageClassName"))
+    yield from well_formed(f"{path}.storageClassName", spec.get("storageClassName"), dns_subdomain)
     yield from one_of(f"{path}.volumeMode", spec.get("volumeMode"), _VOLUME_MODES)
 
 
@@ -84,18 +86,15 @@ def volume_violations(obj: Object) -> FieldErrors:
     for name, quantity in capacity.items():
         if quantity.value <= 0:
             yield invalid(f"spec.capacity[{name}]", str(quantity), "must be greater than zero")
-    yield from one_of(
-        "spec.persistentVolumeReclaimPolicy",
-        spec.get("persistentVolumeReclaimPolicy"),
-        ("Delete", "Recycle", "Retain"),
-    )
+    reclaim_policy = spec.get("persistentVolumeReclaimPolicy")
+    yield from one_of("spec.persistentVolumeReclaimPolicy", reclaim_policy, ("Delete", "Recycle", "Retain"))
     sources = [field for field, value in spec.items() if field not in _NOT_A_SOURCE and value is not None]
     if not sources:
         yield required("spec", "must specify a volume type")
     for extra in sources[1:]:
         yield forbidden(f"spec.{extra}", "may not specify more than 1 volume type")
     yield from _source_violations(spec)
-    yield from subdomain_violations("spec.storageClassName", spec.get("storageClassName"))
+    yield from well_formed("spec.storageClassName", spec.get("storageClassName"), dns_subdomain)
     yield from one_of("spec.volumeMode", spec.get("volumeMode"), _VOLUME_MODES)
     node_selector = (spec.get("nodeAffinity") or {}).get("required")
     if node_selector is not None:
@@ -104,24 +103,15 @@ def volume_violations(obj: Object) -> FieldErrors:
 
 def host_path_violations(path: str, source: Object) -> FieldErrors:
     """Yield the validation errors of a hostPath source."""
-    value = source.get("path") or ""
-    if not value:
-        yield required(f"{path}.path")
-    elif ".." in value.split("/"):
-        yield invalid(f"{path}.path", value, "must not contain '..'")
+    yield from required_well_formed(f"{path}.path", source.get("path"), path_without_backsteps)
     yield from one_of(f"{path}.type", source.get("type"), _HOST_PATH_TYPES)
 
 
 def storage_class_violations(obj: Object) -> FieldErrors:
     """Yield the validation errors of a StorageClass."""
-    provisioner = obj.get("provisioner") or ""
-    if not provisioner:
-        yield required("provisioner")
-    else:
-        yield from each_invalid("provisioner", provisioner, qualified_name(provisioner.lower()))
-    for key in obj.get("parameters") or {}:
-        if not key:
-            yield invalid("parameters", key, "field can not be empty.")
+    yield from required_well_formed("provisioner", obj.get("provisioner"), lambda name: qualified_name(name.lower()))
+    if "" in (obj.get("parameters") or {}):
+        yield invalid("parameters", "", "field can not be empty.")
     yield from one_of("reclaimPolicy", obj.get("reclaimPolicy"), ("Delete", "Retain"))
     yield from required_one_of("volumeBindingMode", obj.get("volumeBindingMode"), _BINDING_MODES)
 
@@ -141,7 +131,6 @@ def _source_violations(spec: Object) -> FieldErrors:
     if host_path is not None:
         yield from host_path_violations("spec.hostPath", host_path)
     if local is not None:
-        if not local.get("path"):
-            yield required("spec.local.path")
+        yield from required_fields("spec.local", local, "path")
         if not (spec.get("nodeAffinity") or {}).get("required"):
             yield required("spec.nodeAffinity", "Local volume requires node affinity")

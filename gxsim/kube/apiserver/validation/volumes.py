@@ -6,13 +6,14 @@ from typing import Any
 from gxsim.kube.apiserver.field_errors import (
     FieldErrors,
     duplicate,
-    each_invalid,
     forbidden,
     invalid,
     required,
+    required_fields,
+    required_well_formed,
 )
-from gxsim.kube.apiserver.syntax import dns_label
-from gxsim.kube.apiserver.validation.containers import field_path_violations, relative_path_violations
+from gxsim.kube.apiserver.syntax import dns_label, relative_path
+from gxsim.kube.apiserver.validation.containers import field_path_violations
 from gxsim.kube.apiserver.validation.storage import claim_spec_violations, host_path_violations
 from gxsim.util.units import parse_quantity
 
@@ -51,6 +52,13 @@ _TYPES = (
     "ephemeral",
     "image",
 )
+_REQUIRED_FIELDS = {
+    "configMap": ("name",),
+    "csi": ("driver",),
+    "nfs": ("server", "path"),
+    "persistentVolumeClaim": ("claimName",),
+    "secret": ("secretName",),
+}
 
 
 def volumes_violations(path: str, spec: Object) -> FieldErrors:
@@ -61,21 +69,23 @@ def volumes_violations(path: str, spec: Object) -> FieldErrors:
         types = [kind for kind in _TYPES if volume.get(kind) is not None]
         for kind in types[1:]:
             yield forbidden(f"{field_path}.{kind}", "may not specify more than 1 volume type")
-        for kind in types[:1]:
-            yield from _SOURCES.get(kind, _no_violations)(f"{field_path}.{kind}", volume[kind])
-        if not types:
-            yield required(field_path, "must specify a volume type")
-        if not name:
-            yield required(f"{field_path}.name")
+        if types:
+            yield from _source_violations(f"{field_path}.{types[0]}", types[0], volume[types[0]])
         else:
-            yield from each_invalid(f"{field_path}.name", name, dns_label(name))
-            if name in names:
-                yield duplicate(f"{field_path}.name", name)
-            names.add(name)
+            yield required(field_path, "must specify a volume type")
+        yield from required_well_formed(f"{field_path}.name", name, dns_label)
+        if name and name in names:
+            yield duplicate(f"{field_path}.name", name)
+        names.add(name)
+
+
+def _source_violations(path: str, kind: str, source: Object) -> FieldErrors:
+    yield from required_fields(path, source, *_REQUIRED_FIELDS.get(kind, ()))
+    if kind in _SOURCES:
+        yield from _SOURCES[kind](path, source)
 
 
 def _nfs_violations(path: str, source: Object) -> FieldErrors:
-    yield from _require_fields("server", "path")(path, source)
     if source.get("path") and not source["path"].startswith("/"):
         yield invalid(f"{path}.path", source["path"], "must be an absolute path")
 
@@ -85,38 +95,12 @@ def _empty_dir_violations(path: str, source: Object) -> FieldErrors:
         yield forbidden(f"{path}.sizeLimit", "SizeLimit field must be a valid resource quantity")
 
 
-def _require_fields(*names: str) -> Callable[[str, Object], FieldErrors]:
-    """Build a validator of (path, volume source) that yields an error for each missing field in *names*."""
-
-    def rule(path: str, source: Object) -> FieldErrors:
-        for name in names:
-            if not source.get(name):
-                yield required(f"{path}.{name}")
-
-    return rule
-
-
-def _key_volume_rule(name: str) -> Callable[[str, Object], FieldErrors]:
-    """Build a validator of (path, source) for a Secret or ConfigMap volume, named in its field *name*."""
-
-    def rule(path: str, source: Object) -> FieldErrors:
-        if not source.get(name):
-            yield required(f"{path}.{name}")
-        yield from _mode_violations(path, source)
-        for index, entry in enumerate(source.get("items") or ()):
-            yield from _item_violations(f"{path}.items[{index}]", entry)
-
-    return rule
-
-
-def _item_violations(path: str, entry: Object) -> FieldErrors:
-    """Yield the errors of one key-to-path *entry* in the ``items`` of a Secret or ConfigMap volume."""
-    if not entry.get("key"):
-        yield required(f"{path}.key")
-    if not entry.get("path"):
-        yield required(f"{path}.path")
-    else:
-        yield from relative_path_violations(f"{path}.path", entry["path"])
+def _key_volume_violations(path: str, source: Object) -> FieldErrors:
+    """Yield the errors in the mode and the key-to-path ``items`` of a Secret or ConfigMap volume."""
+    yield from _mode_violations(path, source)
+    for index, entry in enumerate(source.get("items") or ()):
+        yield from required_fields(f"{path}.items[{index}]", entry, "key")
+        yield from required_well_formed(f"{path}.items[{index}].path", entry.get("path"), relative_path)
 
 
 def _mode_violations(path: str, source: Object) -> FieldErrors:
@@ -129,8 +113,7 @@ def _downward_api_violations(path: str, source: Object) -> FieldErrors:
     yield from _mode_violations(path, source)
     for index, entry in enumerate(source.get("items") or ()):
         field_path, field = f"{path}.items[{index}]", entry.get("fieldRef")
-        if not entry.get("path"):
-            yield required(f"{field_path}.path")
+        yield from required_fields(field_path, entry, "path")
         if field is None and entry.get("resourceFieldRef") is None:
             yield required(f"{field_path}.fieldRef", "one of fieldRef and resourceFieldRef is required")
         elif field is not None and field.get("fieldPath") not in ("metadata.annotations", "metadata.labels"):
@@ -148,7 +131,8 @@ def _projected_violations(path: str, source: Object) -> FieldErrors:
             yield required(field_path, "must specify exactly one of the volume sources")
         for kind in types[:1]:
             if kind in ("secret", "configMap"):
-                yield from _key_volume_rule("name")(f"{field_path}.{kind}", part[kind])
+                yield from required_fields(f"{field_path}.{kind}", part[kind], "name")
+                yield from _key_volume_violations(f"{field_path}.{kind}", part[kind])
 
 
 def _ephemeral_violations(path: str, source: Object) -> FieldErrors:
@@ -159,19 +143,13 @@ def _ephemeral_violations(path: str, source: Object) -> FieldErrors:
         yield from claim_spec_violations(f"{path}.volumeClaimTemplate.spec", template.get("spec") or {})
 
 
-def _no_violations(path: str, source: Object) -> FieldErrors:
-    yield from ()
-
-
 _SOURCES: dict[str, Callable[[str, Object], FieldErrors]] = {
-    "configMap": _key_volume_rule("name"),
-    "csi": _require_fields("driver"),
+    "configMap": _key_volume_violations,
     "downwardAPI": _downward_api_violations,
     "emptyDir": _empty_dir_violations,
     "ephemeral": _ephemeral_violations,
     "hostPath": host_path_violations,
     "nfs": _nfs_violations,
-    "persistentVolumeClaim": _require_fields("claimName"),
     "projected": _projected_violations,
-    "secret": _key_volume_rule("secretName"),
+    "secret": _key_volume_violations,
 }

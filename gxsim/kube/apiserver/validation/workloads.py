@@ -5,7 +5,6 @@ from typing import Any
 
 from gxsim.kube.apiserver.field_errors import (
     FieldErrors,
-    each_invalid,
     forbidden,
     invalid,
     invalid_choice,
@@ -13,6 +12,7 @@ from gxsim.kube.apiserver.field_errors import (
     not_supported,
     one_of,
     required,
+    well_formed,
 )
 from gxsim.kube.apiserver.syntax import dns_label, percent
 from gxsim.kube.apiserver.validation.int_or_percent import count_or_percent_violations, max_percent_violations
@@ -54,9 +54,8 @@ def stateful_set_violations(obj: Object) -> FieldErrors:
     strategy = spec.get("updateStrategy") or {}
     partition = (strategy.get("rollingUpdate") or {}).get("partition")
     if strategy.get("type") not in ("RollingUpdate", "OnDelete", "Recreate"):
-        yield invalid_choice(
-            "spec.updateStrategy", dict(strategy), "must be 'RollingUpdate', 'OnDelete', or 'Recreate'"
-        )
+        detail = "must be 'RollingUpdate', 'OnDelete', or 'Recreate'"
+        yield invalid_choice("spec.updateStrategy", dict(strategy), detail)
     elif strategy["type"] != "RollingUpdate" and strategy.get("rollingUpdate") is not None:
         detail = "only allowed for updateStrategy 'RollingUpdate'"
         yield invalid("spec.updateStrategy.rollingUpdate", dict(strategy["rollingUpdate"]), detail)
@@ -70,8 +69,7 @@ def stateful_set_violations(obj: Object) -> FieldErrors:
     for field in ("replicas", "minReadySeconds", "revisionHistoryLimit"):
         yield from not_negative(f"spec.{field}", spec.get(field))
     yield from not_negative("spec.ordinals.start", (spec.get("ordinals") or {}).get("start"))
-    if spec.get("serviceName"):
-        yield from each_invalid("spec.serviceName", spec["serviceName"], dns_label(spec["serviceName"]))
+    yield from well_formed("spec.serviceName", spec.get("serviceName"), dns_label)
     for index, claim in enumerate(spec.get("volumeClaimTemplates") or ()):
         yield from claim_spec_violations(f"spec.volumeClaimTemplates[{index}].spec", claim.get("spec") or {})
     yield from _replica_violations(_with_claims(spec), "statefulset")
