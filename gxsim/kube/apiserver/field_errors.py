@@ -36,6 +36,7 @@ class FieldError:
         return f"{text}; {self.hint}" if self.hint else text
 
 
+Object = Mapping[str, Any]  # what a rule validates: a decoded object, or a part of one
 FieldErrors = Iterator[FieldError]
 Syntax = Callable[[Any], list[str]]  # a check from ``syntax``
 
@@ -102,7 +103,7 @@ def required_well_formed(path: str, value: Any, syntax: Syntax) -> FieldErrors:
     yield from well_formed(path, value, syntax)
 
 
-def required_fields(path: str, parent: Mapping[str, Any], *fields: str) -> FieldErrors:
+def required_fields(path: str, parent: Object, *fields: str) -> FieldErrors:
     """Yield an error for each of *fields* that is missing in *parent*, which is at *path*."""
     for field in fields:
         if not parent.get(field):

@@ -8,7 +8,7 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Any
 
-from gxsim.kube.apiserver.admission_context import object_name, object_namespace
+from gxsim.kube.apiserver.admission_context import Object, object_name, object_namespace
 from gxsim.kube.apiserver.default_values import DEFAULTS, fill_defaults
 from gxsim.kube.apiserver.limit_range import container_defaults
 from gxsim.kube.apiserver.pod_defaults import (
@@ -18,9 +18,6 @@ from gxsim.kube.apiserver.pod_defaults import (
     default_pod_spec,
     set_if_zero,
 )
-
-Object = dict[str, Any]
-
 
 _GENERATION = {"deprecated.daemonset.template.generation": "1"}
 JOB_LABELS = ("batch.kubernetes.io/controller-uid", "batch.kubernetes.io/job-name", "controller-uid", "job-name")

@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
-from gxsim.kube.apiserver.admission_context import object_name
+from gxsim.kube.apiserver.admission_context import Object, object_name
 from gxsim.kube.apiserver.pod_requests import (
     Part,
     Quantities,
@@ -16,8 +16,6 @@ from gxsim.kube.apiserver.pod_requests import (
 )
 from gxsim.model.k8s.denial import LIMIT_RANGE, Denial
 from gxsim.util.units import Quantity, read_quantity
-
-Object = dict[str, Any]
 
 _PARTS: tuple[Part, ...] = ("requests", "limits")
 LIMIT_RANGER_ANNOTATION = "kubernetes.io/limit-ranger"

@@ -6,16 +6,18 @@ functions modify their argument, which is the private copy made by ``defaulting`
 """
 
 from collections.abc import Iterable
-from typing import Any
 
-from gxsim.kube.apiserver.admission_context import AdmissionContext, find_default_storage_class, object_namespace
+from gxsim.kube.apiserver.admission_context import (
+    AdmissionContext,
+    Object,
+    find_default_storage_class,
+    object_namespace,
+)
 from gxsim.kube.apiserver.default_values import DEFAULTS, STORAGE_CLASS_ANNOTATION
 from gxsim.kube.apiserver.limit_range import apply_limit_range_defaults
 from gxsim.kube.apiserver.pod_defaults import canonicalize_quantities, pod_affinity_terms
 from gxsim.kube.apiserver.pod_requests import containers, is_extended, read_resources
 from gxsim.util.nested_fields import mapping_at
-
-Object = dict[str, Any]
 
 _NOT_READY = "node.kubernetes.io/not-ready"
 _UNREACHABLE = "node.kubernetes.io/unreachable"

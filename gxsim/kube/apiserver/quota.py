@@ -7,9 +7,8 @@ hard limits then has to be repeated for each pod.
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from fractions import Fraction
-from typing import Any
 
-from gxsim.kube.apiserver.admission_context import object_name
+from gxsim.kube.apiserver.admission_context import Object, object_name
 from gxsim.kube.apiserver.default_values import STORAGE_CLASS_ANNOTATION
 from gxsim.kube.apiserver.kinds import lookup_kind
 from gxsim.kube.apiserver.pod_defaults import pod_affinity_terms
@@ -27,7 +26,6 @@ from gxsim.kube.apiserver.pod_requests import (
 from gxsim.model.k8s.denial import QUOTA_EXCEEDED, QUOTA_UNSPECIFIED, Denial
 from gxsim.util.units import Quantity
 
-Object = dict[str, Any]
 UsageByQuota = Mapping[str, Quantities]
 
 _ZERO, _ONE = Quantity(Fraction(0)), Quantity(Fraction(1))

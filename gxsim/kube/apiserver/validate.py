@@ -1,10 +1,9 @@
 """Validate a new object by dispatching to the rules for its kind."""
 
-from collections.abc import Callable, Mapping
-from typing import Any
+from collections.abc import Callable
 
 from gxsim.kube.apiserver.admission_context import AdmissionContext
-from gxsim.kube.apiserver.field_errors import FieldError, FieldErrors
+from gxsim.kube.apiserver.field_errors import FieldError, FieldErrors, Object
 from gxsim.kube.apiserver.kinds import lookup_kind
 from gxsim.kube.apiserver.pod_security import validate_pod_security_labels
 from gxsim.kube.apiserver.validation.batch import cron_job_violations, job_violations
@@ -30,7 +29,7 @@ from gxsim.kube.apiserver.validation.workloads import (
     stateful_set_violations,
 )
 
-_RULES: dict[str, Callable[[Mapping[str, Any]], FieldErrors]] = {
+_RULES: dict[str, Callable[[Object], FieldErrors]] = {
     "ClusterRole": role_violations,
     "ClusterRoleBinding": binding_violations,
     "ConfigMap": config_map_violations,
@@ -59,7 +58,7 @@ _RULES: dict[str, Callable[[Mapping[str, Any]], FieldErrors]] = {
 }
 
 
-def validate_object(obj: Mapping[str, Any], context: AdmissionContext | None = None) -> list[FieldError]:
+def validate_object(obj: Object, context: AdmissionContext | None = None) -> list[FieldError]:
     """Return the validation errors of a decoded and defaulted object, or an empty list if it is valid.
 
     Unknown kinds are accepted. Rules that depend on API server flags are checked only if *context* is given.

@@ -14,12 +14,11 @@ from gxsim.model.catalogue.software import AnyMember, Category, Datastore, Quoru
 
 # For a store whose behavior on a full disk and whose replication are not modelled.
 _other = partial(Software, category=Category.DATASTORE, is_self_contained=True)
+_strict_quorum = partial(Quorum, effect="reads and writes fail", stops_all=True)
 
 WRITES_WAIT = "writes block until space is freed; reads continue"
 FULL_MYSQL = "MySQL Reference Manual, 'How MySQL Handles a Full Disk'"
-ZOOKEEPER = Quorum(
-    effect="reads and writes fail",
-    stops_all=True,
+ZOOKEEPER = _strict_quorum(
     source="ZooKeeper Administrator's Guide: 'For the ZooKeeper service to be active, there must be a majority'",
     peer_ports=(2888, 3888),  # Follower connections to the leader, and elections.
     lists_members=True,
@@ -164,9 +163,7 @@ DATASTORES = (
         at_full="ends",
         what="the member exits when it cannot write its WAL (for the NOSPACE alarm, see the etcd-nospace fault)",
         full_disk_source="etcd server/etcdserver/raft.go: Fatal('failed to save Raft hard state and entries')",
-        quorum=Quorum(
-            effect="reads and writes fail",
-            stops_all=True,
+        quorum=_strict_quorum(
             source="etcd FAQ, 'What is failure tolerance?'; Bitnami's readiness probe, etcdctl endpoint health, fails",
             needs_log=True,
             lists_members=True,
@@ -184,9 +181,7 @@ DATASTORES = (
         at_full="refuses",
         what=WRITES_WAIT,
         full_disk_source=FULL_MYSQL,
-        quorum=Quorum(
-            effect="reads and writes fail",
-            stops_all=True,
+        quorum=_strict_quorum(
             source="Galera documentation, 'Weighted Quorum': nodes without quorum enter the non-primary state",
             peer_ports=(4567,),  # Percona XtraDB Cluster, 'Secure the network'; 4444 and 4568 are for state transfers
         ),
@@ -307,9 +302,7 @@ DATASTORES = (
         images=("consul", "consul-enterprise"),
         source="bitnami/charts: consul",
         has_volume=True,  # Clients have no volume.
-        quorum=Quorum(
-            effect="reads and writes fail",
-            stops_all=True,
+        quorum=_strict_quorum(
             source="Consul documentation, 'Consensus protocol': without a quorum no new logs can be committed",
             peer_ports=(8300,),
         ),
@@ -321,9 +314,7 @@ DATASTORES = (
         source="bitnami/charts: vault",
         privileges=("exec",),  # It labels its active pod: server-discovery-role.yaml in hashicorp/vault-helm.
         has_volume=True,  # Other storage backends need no volume.
-        quorum=Quorum(
-            effect="reads and writes fail",
-            stops_all=True,
+        quorum=_strict_quorum(
             source="Vault documentation, 'Integrated storage'",
             peer_ports=(8201,),
         ),
@@ -336,9 +327,7 @@ DATASTORES = (
         name="CockroachDB",
         images=("cockroach",),
         source="testcontainers/testcontainers-java",
-        quorum=Quorum(
-            effect="reads and writes fail",
-            stops_all=True,
+        quorum=_strict_quorum(
             source="CockroachDB documentation, 'Replication Layer': a range needs a majority of its replicas",
             peer_ports=(26257,),
             operator_peer_port=26258,  # DefaultGRPCPort in cockroach-operator, apis/v1alpha1/webhook.go

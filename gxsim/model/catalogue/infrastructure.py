@@ -1,5 +1,7 @@
 """Catalogue entries for the software that other pods run on: network, DNS, ingress, mesh, storage and registries."""
 
+from functools import partial
+
 from gxsim.model.catalogue import remedies
 from gxsim.model.catalogue.software import (
     Category,
@@ -16,21 +18,25 @@ KOPS = "kubernetes/kops: upup/models/cloudup/resources/addons"
 ANTREA = "antrea-io/antrea: build/yamls/antrea.yml"
 RKE2 = "rancher/rke2: scripts/build-images"
 
+_network = partial(Software, category=Category.NETWORK)
+_dns = partial(Software, category=Category.DNS)
+_ingress = partial(Software, category=Category.INGRESS)
+_storage = partial(Software, category=Category.STORAGE)
+_sidecar = partial(Software, category=Category.SIDECAR, is_sidecar=True)
+
 _NETWORK = (
     NetworkPlugin(name="Calico node", images=("calico/node", "hardened-calico"), source=f"{KUBESPRAY}; {RKE2}"),
-    Software(name="Calico", category=Category.NETWORK, images=("calico/*",), source=KUBESPRAY),
-    Software(
+    _network(name="Calico", images=("calico/*",), source=KUBESPRAY),
+    _network(
         name="Calico controllers",
-        category=Category.NETWORK,
         images=("calico/kube-controllers", "tigera/operator"),
         source=KUBESPRAY,
         is_background=True,
     ),
     NetworkPlugin(name="Cilium", images=("cilium",), source=KUBESPRAY, needs_agent=True),
-    Software(name="Cilium Envoy", category=Category.NETWORK, images=("cilium-envoy",), source=KUBESPRAY),
-    Software(
+    _network(name="Cilium Envoy", images=("cilium-envoy",), source=KUBESPRAY),
+    _network(
         name="Cilium operator",
-        category=Category.NETWORK,
         images=("cilium/operator*", "cilium-operator"),
         source=KUBESPRAY,
         is_background=True,
@@ -45,57 +51,41 @@ _NETWORK = (
         needs_agent=True,
     ),
     NetworkPlugin(name="kube-router", images=("kube-router",), source=KUBESPRAY),
-    Software(name="Multus", category=Category.NETWORK, images=("multus-cni",), source=KUBESPRAY),
+    _network(name="Multus", images=("multus-cni",), source=KUBESPRAY),
     NetworkPlugin(name="Antrea agent", images=("antrea/antrea-agent-*",), source=ANTREA, needs_agent=True),
-    Software(name="Antrea", category=Category.NETWORK, images=("antrea/antrea-*",), source=ANTREA),
+    _network(name="Antrea", images=("antrea/antrea-*",), source=ANTREA),
     NetworkPlugin(name="kindnet", images=("kindnet", "kindnetd"), source=KOPS),
     NetworkPlugin(name="Weave Net", images=("weave-kube",), source="weaveworks/weave: prog/weave-kube"),
-    Software(
-        name="CoreDNS",
-        category=Category.DNS,
-        images=("coredns", "*-coredns"),
-        source=KUBESPRAY,
-        scaling=redundant(KOPS),
-    ),
-    Software(
-        name="kube-dns",
-        category=Category.DNS,
-        images=("k8s-dns-kube-dns",),
-        source=KOPS,
-        scaling=redundant(KOPS),
-    ),
-    Software(name="NodeLocal DNSCache", category=Category.DNS, images=("k8s-dns-node-cache",), source=KUBESPRAY),
+    _dns(name="CoreDNS", images=("coredns", "*-coredns"), source=KUBESPRAY, scaling=redundant(KOPS)),
+    _dns(name="kube-dns", images=("k8s-dns-kube-dns",), source=KOPS, scaling=redundant(KOPS)),
+    _dns(name="NodeLocal DNSCache", images=("k8s-dns-node-cache",), source=KUBESPRAY),
 )
 
 _INGRESS = (
-    Software(
+    _ingress(
         name="NGINX ingress controller",
-        category=Category.INGRESS,
         images=("*ingress-nginx/controller*", "*nginx-ingress*/controller*", "*nginx-ingress*"),
         source="kubernetes/ingress-nginx; bitnami/charts: nginx-ingress-controller",
         ingress_class="nginx",
         privileges=("secrets",),
         scaling=redundant("bitnami/charts: nginx-ingress-controller/values.yaml"),
     ),
-    Software(
+    _ingress(
         name="Traefik",
-        category=Category.INGRESS,
         images=("traefik", "*-traefik"),
         source=f"docker-library/official-images; {RKE2}",
         ingress_class="traefik",
         scaling=redundant("traefik/traefik-helm-chart: deployment.replicas"),
     ),
-    Software(
+    _ingress(
         name="HAProxy ingress controller",
-        category=Category.INGRESS,
         images=("*haproxy-ingress*", "*haproxytech/kubernetes-ingress*"),
         source="helm/charts: incubator/haproxy-ingress; haproxytech/helm-charts",
         ingress_class="haproxy",
         scaling=redundant("haproxytech/helm-charts: kubernetes-ingress/values.yaml"),
     ),
-    Software(
+    _ingress(
         name="Kong",
-        category=Category.INGRESS,
         images=("kong", "kong-gateway"),
         source="bitnami/charts: kong",
         ingress_class="kong",
@@ -162,25 +152,22 @@ MESH_PROXIES = (
 )
 
 _STORAGE = (
-    Software(
+    _storage(
         name="CSI driver",
-        category=Category.STORAGE,
         images=(
             *("*node-driver-registrar", "csi-provisioner", "csi-attacher", "csi-resizer", "csi-snapshotter"),
             "*-csi-driver",
         ),
         source="kubernetes-csi.github.io/docs/sidecar-containers.html",
     ),
-    Software(
+    _storage(
         name="Ceph",
-        category=Category.STORAGE,
         images=("cephcsi", "rook/ceph", "ceph/ceph"),
         source="rook/rook",
         background_pods=(("app", "rook-ceph-tools"),),
     ),
-    Software(
+    _storage(
         name="Longhorn",
-        category=Category.STORAGE,
         images=("longhornio/*",),
         source="longhorn/longhorn: deploy/longhorn.yaml",
         background_pods=(("app", "longhorn-driver-deployer"),),
@@ -230,21 +217,13 @@ _ADMISSION = (
 )
 
 _SIDECARS = (
-    Software(
+    _sidecar(
         name="configuration reloader",
-        category=Category.SIDECAR,
         images=("*config-reloader", "configmap-reload", "k8s-sidecar"),
         source="prometheus-community/helm-charts; prometheus-operator/kube-prometheus",
-        is_sidecar=True,
     ),
-    Software(name="addon-resizer", category=Category.SIDECAR, images=("*addon-resizer",), source=RKE2, is_sidecar=True),
-    Software(
-        name="kube-rbac-proxy",
-        category=Category.SIDECAR,
-        images=("kube-rbac-proxy",),
-        source="prometheus-operator/kube-prometheus",
-        is_sidecar=True,
-    ),
+    _sidecar(name="addon-resizer", images=("*addon-resizer",), source=RKE2),
+    _sidecar(name="kube-rbac-proxy", images=("kube-rbac-proxy",), source="prometheus-operator/kube-prometheus"),
 )
 
 INFRASTRUCTURE = (*_NETWORK, *_INGRESS, *_MESH, *MESH_PROXIES, *_STORAGE, *_REGISTRIES, *_ADMISSION, *_SIDECARS)

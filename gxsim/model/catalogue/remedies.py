@@ -10,6 +10,7 @@ other keys for the resources. ``withdrawn_remedies`` lists the software that has
 """
 
 from dataclasses import replace
+from functools import partial
 
 from gxsim.model.catalogue.withdrawn_remedies import PULL_STEP, WITHDRAWN_IMAGES
 from gxsim.model.k8s.remedy_entry import (
@@ -46,6 +47,7 @@ INCLUDED_CHARTS = {
     "mongodb": (),
     "prometheus": (*_EXPORTERS, "alertmanager", "prometheus-pushgateway"),
 }
+_migration = partial(RemedyEntry, effort=MIGRATION)
 _SINGLE = RemedyCondition(max_replicas=1)
 # For the resources that remedies patch, if the input has none of their kind. The sources are their CRDs.
 API_VERSIONS = {
@@ -79,9 +81,8 @@ _INNODB = RemedyPrecondition(condition="every table must use InnoDB and have a p
 
 POSTGRESQL = (
     # Bitnami's "architecture: replication" adds read replicas, but never promotes one.
-    RemedyEntry(
+    _migration(
         name="cloudnative-pg",
-        effort=MIGRATION,
         action="to get automatic failover, move the data to a new CloudNativePG Cluster",
         set={"spec.instances": 3},
         scales="spec.instances",
@@ -102,10 +103,9 @@ POSTGRESQL = (
 )
 _DUMP = "writes must stop for a dump and a restore"
 MYSQL = (
-    RemedyEntry(
+    _migration(
         name="mariadb-operator",
         when=RemedyCondition(images=("mariadb",)),
-        effort=MIGRATION,
         action="move the data to a new MariaDB resource of mariadb-operator",
         set={"spec.replicas": 3, "spec.galera.enabled": True},
         scales="spec.replicas",
@@ -117,10 +117,9 @@ MYSQL = (
         downside=_DUMP,
         source="mariadb-operator/mariadb-operator: docs/galera.md, high_availability.md and logical_backup.md",
     ),
-    RemedyEntry(
+    _migration(
         name="xtradb-cluster",
         when=RemedyCondition(images=("mysql", "mysql-server", "percona", "percona-server")),
-        effort=MIGRATION,
         action="install Percona's operator for MySQL, and move the data to a new release of its chart pxc-db",
         set={"pxc.size": 3},
         scales="pxc.size",
@@ -146,10 +145,9 @@ REDIS = (
         downside="the cache starts empty",
         source="argoproj/argo-helm: charts/argo-cd/README.md",
     ),
-    RemedyEntry(
+    _migration(
         name="redis-ha",
         when=RemedyCondition(images=("redis",)),
-        effort=MIGRATION,
         action="move the data to a new release of the chart redis-ha (Redis Sentinel)",
         set={"replicas": 3},
         scales="replicas",
@@ -184,10 +182,9 @@ MONGODB = (
         downside="it needs one more volume, and removes the StatefulSet and Service of the arbiter",
         source="bitnami/charts: mongodb",
     ),
-    RemedyEntry(
+    _migration(
         name="mongodb-operator",
         when=_SINGLE,
-        effort=MIGRATION,
         action="move the data to a new MongoDBCommunity resource of MongoDB's operator",
         set={"spec.members": 3},
         scales="spec.members",
@@ -219,10 +216,9 @@ ELASTICSEARCH = (
 # A virtual host keeps its default type whatever rabbitmq.conf says, and a queue keeps its type. After a change of an
 # old host's default, clients fail when they declare their queues again. So the queues move to a new host.
 _NEW_VHOST = "run rabbitmqctl add_vhost NAME --default-queue-type quorum, and move the users, queues and clients there"
-_QUORUM_QUEUES = RemedyEntry(
+_QUORUM_QUEUES = _migration(
     name="quorum-queues",
     when=RemedyCondition(risk=ONE_COPY, min_replicas=3),
-    effort=MIGRATION,
     action=_NEW_VHOST,
     versions=(CheckedVersions(software="RabbitMQ", image="rabbitmq", first="3.10.8", last="4.3.5"),),
     becomes=RemedyStandIn(store="copies=3"),
@@ -245,10 +241,9 @@ RABBITMQ = (
         preconditions=(_THREE_NODES, _FREE_VOLUMES, _PUBLIC_IMAGE),
         becomes=_CLUSTERED,
     ),
-    RemedyEntry(
+    _migration(
         name="new-cluster",
         when=RemedyCondition(risk=ONE_COPY, max_replicas=2),
-        effort=MIGRATION,
         action="create a new RabbitmqCluster of RabbitMQ's operator",
         set={"spec.replicas": 3},
         scales="spec.replicas",
@@ -261,10 +256,9 @@ RABBITMQ = (
     ),
 )
 # A higher min.insync.replicas would also apply to the topics that still have one copy, and could stop their writes.
-_TOPIC_COPIES = RemedyEntry(
+_TOPIC_COPIES = _migration(
     name="topic-copies",
     when=RemedyCondition(risk=ONE_COPY, charts=("kafka",), vendor=BITNAMI, min_replicas=3),
-    effort=MIGRATION,
     set={"overrideConfiguration": {"default.replication.factor": 3}},
     then="give the existing topics 3 copies with kafka-reassign-partitions.sh",
     preconditions=(
@@ -323,10 +317,9 @@ PROMETHEUS = (
         downside=_SCRAPES_TWICE,
         source="prometheus-community/helm-charts: charts/prometheus/values.yaml",
     ),
-    RemedyEntry(
+    _migration(
         name="second-server",
         when=_SINGLE,
-        effort=MIGRATION,
         action="install a second Prometheus server beside it, with the same configuration and its own volume",
         preconditions=(_TWO_NODES, RemedyPrecondition(condition="its clients must be able to ask either server")),
         versions=(CheckedVersions(chart="prometheus", last="29.27.0"),),
@@ -357,10 +350,9 @@ ALERTMANAGER = (
         downside="it needs two more pods, and Prometheus must send its alerts to each of them",
         source="prometheus-community/helm-charts: charts/alertmanager",
     ),
-    RemedyEntry(
+    _migration(
         name="cluster",
         when=_SINGLE,
-        effort=MIGRATION,
         action="install 3 new Alertmanager pods that name each other in --cluster.peer, each with its own volume",
         preconditions=(_TWO_NODES,),
         versions=(CheckedVersions(chart="alertmanager", last="1.42.0"),),
@@ -369,10 +361,9 @@ ALERTMANAGER = (
     ),
 )
 GRAFANA = (
-    RemedyEntry(
+    _migration(
         name="external-database",
         when=_SINGLE,
-        effort=MIGRATION,
         action="install a second Grafana beside it, with 2 replicas that share a MySQL or PostgreSQL database",
         preconditions=(_TWO_NODES, RemedyPrecondition(condition="that database needs a failover of its own")),
         versions=(CheckedVersions(chart="grafana", last="10.5.15"),),
@@ -413,10 +404,9 @@ OPENTELEMETRY_COLLECTOR = (
 # ---- Infrastructure ----
 
 HARBOR = (
-    RemedyEntry(
+    _migration(
         name="external-state",
         when=_SINGLE,
-        effort=MIGRATION,
         action="move the images to a new release of the chart harbor",
         set={
             "database.type": "external",
@@ -433,10 +423,9 @@ HARBOR = (
     ),
 )
 DEX = (
-    RemedyEntry(
+    _migration(
         name="shared-storage",
         when=_SINGLE,
-        effort=MIGRATION,
         action="install a standalone Dex beside it, with 2 replicas whose storage is Kubernetes, etcd or PostgreSQL",
         preconditions=(_TWO_NODES,),
         versions=(CheckedVersions(software="Dex", image="dex", last="2.45.1"),),
@@ -446,10 +435,9 @@ DEX = (
 )
 GATEKEEPER = (
     # Without --operation one pod does everything, and audit and status are singletons.
-    RemedyEntry(
+    _migration(
         name="split-operations",
         when=_SINGLE,
-        effort=MIGRATION,
         action=(
             "run several pods with only --operation=webhook and --operation=mutation-webhook, and one pod with all "
             "other operations"

@@ -25,8 +25,8 @@ _milliseconds = partial(Setting, form=Form.DURATION, unit=0.001)
 _present = partial(Setting, form=Form.PRESENCE, default=0)
 _switch = partial(Setting, form=Form.SWITCH)
 _word = partial(Setting, form=Form.WORD)
+_measured = partial(Replication, source="tests/truth/stores", is_measured=True)
 
-MEASURED = "tests/truth/stores"
 ASSUMED_HANDOVER = (Handover(5.0),)  # for an unmeasured leader that steps down on SIGTERM
 
 # ---- Shared by several stores ----
@@ -106,9 +106,8 @@ POSTGRESQL = (
         detection=((_REPMGR_CONNECT,), (_REPMGR_ATTEMPTS, _REPMGR_CONNECT), (_REPMGR_ATTEMPTS, _REPMGR_INTERVAL)),
         sync_replicas=SYNC_STANDBYS,
     ),
-    Replication(
+    _measured(
         name="Patroni",
-        source=MEASURED,
         when=_present(
             name="patroni",
             keys=("loop_wait", "synchronous_mode"),
@@ -117,7 +116,6 @@ POSTGRESQL = (
         ),
         detection=((_PATRONI_TTL,),),
         handovers=(Handover(3.0),),
-        is_measured=True,
         sync_replicas=SYNC_STRICT,
         sync_conditions=(_SYNC_MODE, _SYNC_COMMIT),
         slots=USE_SLOTS,
@@ -131,20 +129,18 @@ _SUSPECT_TIMEOUT = _seconds(
     keys=("evs.suspect_timeout",),
     how_to_change="Set it inside wsrep_provider_options, as a period such as PT5S",
 )
-GALERA = Replication(
-    source=MEASURED,
+GALERA = _measured(
     readiness=store_probes.ONLY_TCP_KNOWN,
     detection=((_SUSPECT_TIMEOUT,),),
     promotion_s=3.0,
     handovers=(Handover(1.0),),
-    is_measured=True,
 )
 MYSQL = (
     replace(
         GALERA,
         name="Galera",
         needs_majority=True,
-        when=Setting(name="galera", default=0, form=Form.SWITCH, keys=("wsrep_on",)),
+        when=_switch(name="galera", default=0, keys=("wsrep_on",)),
     ),
     NO_FAILOVER,
 )
@@ -152,17 +148,15 @@ MYSQL = (
 # ---- Redis ----
 
 SNAPSHOTS = _word(name="snapshots", default=1, keys=("save",), words=(("", 0),), other_words=1)  # redis.conf
-APPEND_ONLY = Setting(name="appendOnly", default=0, form=Form.SWITCH, keys=("appendonly",))
+APPEND_ONLY = _switch(name="appendOnly", default=0, keys=("appendonly",))
 _MIN_REPLICAS = Setting(name="syncReplicas", default=0, keys=("min-replicas-to-write", "min-slaves-to-write"))
 _NODE_TIMEOUT = _milliseconds(name="nodeTimeout", default=15, keys=("cluster-node-timeout",))
 REDIS = (
-    Replication(  # A master that stops cleanly hands nothing over.
+    _measured(  # A master that stops cleanly hands nothing over.
         name="Redis Cluster",
-        source=MEASURED,
-        when=Setting(
+        when=_switch(
             name="clusterEnabled",
             default=0,
-            form=Form.SWITCH,
             keys=("cluster-enabled",),
             images=(("redis-cluster", 1), ("valkey-cluster", 1)),
         ),
@@ -170,7 +164,6 @@ REDIS = (
         detection=((1.4, _NODE_TIMEOUT),),
         promotion_s=1.0,
         needs_majority=True,
-        is_measured=True,
         copies=Copies(
             settings=(
                 Setting(
@@ -200,12 +193,10 @@ _DOWN_AFTER = _milliseconds(
     position=1,
     variables=tuple(f"{prefix}SENTINEL_DOWN_AFTER_MILLISECONDS" for prefix in ("REDIS_", "VALKEY_", "")),
 )
-SENTINEL = Replication(
-    source=MEASURED,
+SENTINEL = _measured(
     readiness=store_probes.REDIS,
     detection=((_DOWN_AFTER,),),
     handovers=(Handover(4.0, (_HOOK_FAILS_OVER, _HOOK_PAUSES)), Handover(11.0, (_HOOK_FAILS_OVER,))),
-    is_measured=True,
     min_voters=Setting(
         name="quorum",
         default=2,
@@ -233,13 +224,11 @@ _MONGODB_TIMEOUT = _milliseconds(
     keys=("electionTimeoutMillis",),
     how_to_change="Change it in the settings of the replica set, with rs.reconfig",
 )
-MONGODB = Replication(
-    source=MEASURED,
+MONGODB = _measured(
     readiness=store_probes.MONGODB,
     detection=((_MONGODB_TIMEOUT,),),
     promotion_s=20.0,  # The new primary first tries to catch up with the failed one.
     handovers=(Handover(5.0),),
-    is_measured=True,
     clustered=replace(
         _CLUSTERED, keys=("replSet", "replSetName"), variables=("MONGODB_REPLICA_SET_NAME", "MONGODB_REPLICA_SET_MODE")
     ),
@@ -284,11 +273,9 @@ KAFKA = Replication(
 )
 # Annotations may name it, but it decides nothing: Khepri has no forced boot, and Mnesia's can lose data.
 FORCE_BOOT = _switch(name="forceBoot", default=0)
-RABBITMQ = Replication(
-    source=MEASURED,
+RABBITMQ = _measured(
     promotion_s=10.0,
     handovers=(Handover(1.0),),
-    is_measured=True,
     readiness=store_probes.RABBITMQ,
     clustered=replace(_CLUSTERED, keys=("cluster_formation.peer_discovery_backend", "cluster_nodes", "join_cluster")),
     copies=Copies(
@@ -307,12 +294,10 @@ RABBITMQ = Replication(
         zone_aware=ZONE_AWARE,
     ),
 )
-NATS = Replication(
-    source=MEASURED,
+NATS = _measured(
     readiness=store_probes.NATS,
     promotion_s=8.0,
     handovers=(Handover(1.0),),
-    is_measured=True,
     copies=Copies(
         settings=(
             Setting(
@@ -335,7 +320,7 @@ REDPANDA = Replication(
     handovers=ASSUMED_HANDOVER,
     copies=Copies(
         settings=(replace(_TOPIC_COPIES, keys=("default_topic_replications",)),),
-        zone_aware=Setting(name="zoneAware", default=0, form=Form.SWITCH, keys=("enable_rack_awareness",), advised=1),
+        zone_aware=_switch(name="zoneAware", default=0, keys=("enable_rack_awareness",), advised=1),
     ),
 )
 
@@ -348,11 +333,9 @@ _ETCD_TIMEOUT = _milliseconds(  # Validate in etcd's server/embed/config.go
     variables=("ETCD_ELECTION_TIMEOUT",),
     how_to_change="Keep it at five times heartbeat-interval or more, or etcd does not start",
 )
-ETCD = Replication(
-    source=MEASURED,
+ETCD = _measured(
     detection=((2, _ETCD_TIMEOUT),),  # A follower waits for up to twice the timeout.
     handovers=(Handover(1.0),),
-    is_measured=True,
     readiness=store_probes.ETCD,
 )
 # DefaultQuotaBytes and NewBackendQuota in etcd's quota.go: 0 selects the default, and a negative value disables it.
@@ -371,12 +354,10 @@ _TICK = _milliseconds(
 _SYNC_LIMIT = Setting(
     name="syncLimit", default=5, keys=("syncLimit",), variables=("ZOO_SYNC_LIMIT", "ZOOKEEPER_SYNC_LIMIT")
 )
-ZOOKEEPER = Replication(
-    source=MEASURED,
+ZOOKEEPER = _measured(
     readiness=store_probes.ZOOKEEPER,
     detection=((_TICK, _SYNC_LIMIT),),
     handovers=(Handover(2.0),),
-    is_measured=True,
 )
 _RAFT_MULTIPLIER = Setting(name="raftMultiplier", default=5, keys=("raft_multiplier", "performance_multiplier"))
 CONSUL = Replication(

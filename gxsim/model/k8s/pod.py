@@ -341,15 +341,16 @@ class PodTemplate:
 
         This compares container images and resources, the node selector and pod anti-affinity.
         """
-        containers = {container.name: container for container in other.containers}
         return (
-            all(
-                container.name in containers and container.is_subset_of(containers[container.name])
-                for container in self.containers
-            )
+            all(twin and container.is_subset_of(twin) for container, twin in self._pair_containers(other))
             and self.node_selector.items() <= other.node_selector.items()
             and self.pod_anti_affinity == other.pod_anti_affinity
         )
+
+    def _pair_containers(self, other: PodTemplate) -> list[tuple[Container, Container | None]]:
+        """Pair each container with the one of the same name in *other*, if any."""
+        containers = {container.name: container for container in other.containers}
+        return [(container, containers.get(container.name)) for container in self.containers]
 
     def is_same_revision(self, other: PodTemplate) -> bool:
         """Return True if changing a workload's template to *other* would not start a rollout."""
@@ -365,25 +366,16 @@ class PodTemplate:
         Extra fields in *other* may come from admission. A webhook may also have changed the image registry, and a
         VerticalPodAutoscaler the requests.
         """
-        containers = {container.name: container for container in other.containers}
-        pairs = [(container, containers.get(container.name)) for container in self.containers]
         resized = VPA_UPDATES in other.annotations
-        spread, others_spread = (
-            {
-                (rule.topology_key, rule.max_skew, rule.when_unsatisfiable)
-                for rule in template.topology_spread_constraints
-            }
-            for template in (self, other)
-        )
         configured = {toleration for toleration in self.tolerations if toleration.toleration_s != DEFAULT_TOLERATION_S}
         return (
             all(
                 running and container.has_image_of(running) and (resized or container.has_resources_in(running))
-                for container, running in pairs
+                for container, running in self._pair_containers(other)
             )
             and self.node_selector.items() <= other.node_selector.items()
             and self.pod_anti_affinity == other.pod_anti_affinity
-            and spread <= others_spread
+            and _spread_rules(self) <= _spread_rules(other)
             and configured <= set(other.tolerations)
             and (self.node_affinity in (None, other.node_affinity) or other.is_pinned)
             and len(self.pod_affinity.required) <= len(other.pod_affinity.required)
@@ -430,6 +422,11 @@ class PodTemplate:
         if self.node_name or HOSTNAME in self.node_selector:
             return True
         return self.node_affinity is not None and all(map(_has_node_names, self.node_affinity.terms))
+
+
+def _spread_rules(template: PodTemplate) -> set[tuple[str, int, str]]:
+    rules = template.topology_spread_constraints
+    return {(rule.topology_key, rule.max_skew, rule.when_unsatisfiable) for rule in rules}
 
 
 def _has_node_names(term: NodeSelectorTerm) -> bool:

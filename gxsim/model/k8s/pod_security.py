@@ -45,9 +45,6 @@ class NamespaceSecurity:
         """
         if key is not None:
             return self.workloads.get(key)
-        candidates = (
-            workload
-            for workload in self.workloads.values()
-            if workload.labels and workload.labels.items() <= labels.items()
-        )
+        labelled = (workload for workload in self.workloads.values() if workload.labels)
+        candidates = (workload for workload in labelled if workload.labels.items() <= labels.items())
         return max(candidates, key=lambda workload: len(workload.labels), default=None)

@@ -4,6 +4,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import Enum
 
+from gxsim.model.k8s.names import NamespacedName
+
 CLUSTER_OPERATOR, API_SERVICE = "ClusterOperator", "APIService"
 CLUSTER_OPERATOR_RESOURCE = f"{CLUSTER_OPERATOR}.config.openshift.io"
 API_SERVICE_RESOURCE = f"{API_SERVICE}.apiregistration.k8s.io"
@@ -33,7 +35,7 @@ TROUBLES: Mapping[str, Mapping[tuple[str, str], Trouble]] = {
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class StatusReport:
+class StatusReport(NamespacedName):
     """The worst *trouble* in the status of one object, with the *condition* that shows it, such as ``Available=False``.
 
     *service* is the key of the Service behind an APIService, and *pod_labels* are those of a workload's template.
@@ -53,10 +55,6 @@ class StatusReport:
     @property
     def full_key(self) -> tuple[str, str, str]:
         return self.kind, self.namespace, self.name
-
-    @property
-    def key(self) -> str:
-        return f"{self.namespace}/{self.name}" if self.namespace else self.name
 
     @property
     def title(self) -> str:

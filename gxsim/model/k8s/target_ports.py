@@ -66,9 +66,8 @@ def find_undeclared_ports(service: Service, templates: Sequence[PodTemplate]) ->
         if not isinstance(number, int) or (number, port.protocol) in declared:
             continue
         if port.protocol != TCP:
-            yield UndeclaredPort(
-                position, port, tuple(f"{declared_number}/{protocol}" for declared_number, protocol in numbered)
-            )
+            texts = tuple(f"{declared_number}/{protocol}" for declared_number, protocol in numbered)
+            yield UndeclaredPort(position, port, texts)
         elif not any(_has_probe_on(container, number) for container in containers):
             yield UndeclaredPort(position, port, tuple(format_port(*entry) for entry in numbered))
 

@@ -36,9 +36,8 @@ UNKNOWN_DISKS = "a zonal disk provisioner"  # assumed if nothing is known about 
 DRIVERS: Mapping[str, VolumeDriver] = {
     LOCAL_PATH: VolumeDriver(HOSTNAME, attaches=False),
     UNKNOWN_DISKS: VolumeDriver(ZONE, attaches=True),
-    STATIC_PROVISIONER: VolumeDriver(
-        HOSTNAME, attaches=False
-    ),  # kubernetes.io/docs/concepts/storage/storage-classes: Local
+    # kubernetes.io/docs/concepts/storage/storage-classes: Local
+    STATIC_PROVISIONER: VolumeDriver(HOSTNAME, attaches=False),
     "blob.csi.azure.com": VolumeDriver("", attaches=False),
     "cephfs.csi.ceph.com": VolumeDriver("", attaches=False),
     "cloudstorage.csi.storage.gke.io": VolumeDriver("", attaches=False),  # Cloud Storage FUSE

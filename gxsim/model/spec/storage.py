@@ -17,18 +17,21 @@ class _Default(float):
     """A default value, as distinct from the same number in a document."""
 
 
-def _check_ranges(entry: Any) -> None:
-    """Raise ValueError if a range field of the dataclass *entry* has its upper bound first."""
-    for field in fields(entry):
-        value = getattr(entry, field.name)
-        if isinstance(value, tuple) and len(value) == 2 and not isinstance(value[0], str) and value[0] > value[1]:
-            raise ValueError(
-                f"{yaml_name(field.name)}: the lower bound must come first, got [{value[0]:g}, {value[1]:g}]"
-            )
+class _EntryWithRanges:
+    """Base of the dataclasses whose ranges must have their lower bound first."""
+
+    __slots__ = ()
+
+    def __post_init__(self: Any) -> None:
+        for field in fields(self):
+            value = getattr(self, field.name)
+            if isinstance(value, tuple) and len(value) == 2 and not isinstance(value[0], str) and value[0] > value[1]:
+                problem = f"the lower bound must come first, got [{value[0]:g}, {value[1]:g}]"
+                raise ValueError(f"{yaml_name(field.name)}: {problem}")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Growth:
+class Growth(_EntryWithRanges):
     """The growth of each volume of a workload. Data older than `retention` is removed.
 
     Entries with the same name grow at the same rate, like one ledger that is stored on every orderer and peer.
@@ -74,7 +77,7 @@ class Growth:
     source: str = spec("", doc="Source of these values")
 
     def __post_init__(self) -> None:
-        _check_ranges(self)
+        super().__post_init__()
         if self.distribution == "lognormal" and 0 in (self._rates_bytes()[0], (self.per_write_bytes or (1,))[0]):
             raise ValueError("distribution: lognormal requires rates above 0; use a lower bound such as 1M")
 
@@ -100,7 +103,7 @@ class MeanWrites:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class HostGrowth:
+class HostGrowth(_EntryWithRanges):
     """Data on a node's disk outside volumes, such as images, logs, etcd and the system. All matching entries add up."""
 
     name: str = spec(
@@ -121,9 +124,6 @@ class HostGrowth:
     retention_s: float | None = spec(None, doc="Retention period. By default data is kept forever", gt=0)
     source: str = spec("", doc="Source of these values")
 
-    def __post_init__(self) -> None:
-        _check_ranges(self)
-
     @property
     def is_etcd_database(self) -> bool:
         """True if the entry grows and its name refers to etcd's database."""
@@ -132,7 +132,7 @@ class HostGrowth:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Backup:
+class Backup(_EntryWithRanges):
     """A backup schedule and its restore time."""
 
     name: str = spec(doc="Name of the backup")
@@ -150,16 +150,13 @@ class Backup:
     reserved_bytes: int | None = spec(None, doc="Space reserved for backups, if any", gt=0)
     source: str = spec("", doc="Source of these values")
 
-    def __post_init__(self) -> None:
-        _check_ranges(self)
-
     def matches_workload(self, namespace: str, workload: str) -> bool:
         """Return True if the entry matches this workload."""
         return self.namespace == namespace and fnmatchcase(workload, self.workload)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Store:
+class Store(_EntryWithRanges):
     """The durability and replication of a workload's data. The first matching entry applies."""
 
     name: str = spec(doc="Name of the variant, such as independent or streaming replica")
@@ -223,9 +220,6 @@ class Store:
     )
     source: str = spec("", doc="Source of these values")
 
-    def __post_init__(self) -> None:
-        _check_ranges(self)
-
     def matches_workload(self, namespace: str, workload: str) -> bool:
         """Return True if the entry matches this workload."""
         return self.namespace == namespace and fnmatchcase(workload, self.workload)
@@ -248,7 +242,7 @@ STATEMENT_FIELDS = {  # metric -> the field with its documented value; writes ar
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class StorageStatement:
+class StorageStatement(_EntryWithRanges):
     """A documented storage value, to verify against the manifests and the rest of the Model.
 
     `figure` selects the metric:
@@ -276,14 +270,14 @@ class StorageStatement:
     source: str = spec("", doc="Source of the statement")
 
     def __post_init__(self) -> None:
-        _check_ranges(self)
+        super().__post_init__()
         required_field = STATEMENT_FIELDS.get(self.figure)
         if required_field and getattr(self, required_field) is None:
             raise ValueError(f"figure {self.figure} requires the field {yaml_name(required_field)!r}")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Series:
+class Series(_EntryWithRanges):
     """The number of time series that Prometheus stores for a job, per target, node, pod or container."""
 
     job: str = spec(doc="Name of the scrape job")
@@ -294,12 +288,9 @@ class Series:
     count: tuple[int, int] = spec(doc="Minimum and maximum number of series per unit", ge=0)
     source: str = spec("", doc="Source of these values")
 
-    def __post_init__(self) -> None:
-        _check_ranges(self)
-
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class SampleStore:
+class SampleStore(_EntryWithRanges):
     """Prometheus storage. Its size is bytes per sample × samples per second × retention."""
 
     namespace: str = spec(doc="Namespace of the workload")
@@ -312,9 +303,6 @@ class SampleStore:
     )
     series: tuple[Series, ...] = spec(doc="Stored series", merge_key=["job", "each"])
     source: str = spec("", doc="Source of these values")
-
-    def __post_init__(self) -> None:
-        _check_ranges(self)
 
     @property
     def is_retention_configured(self) -> bool:

@@ -1,11 +1,9 @@
 """Validate Jobs and CronJobs."""
 
-from collections.abc import Mapping
-from typing import Any
-
 from gxsim.kube.apiserver.cron import schedule_problem, time_zone_problem
 from gxsim.kube.apiserver.field_errors import (
     FieldErrors,
+    Object,
     invalid,
     not_negative,
     not_supported,
@@ -16,8 +14,6 @@ from gxsim.kube.apiserver.field_errors import (
 from gxsim.kube.apiserver.kind_defaults import JOB_LABELS
 from gxsim.kube.apiserver.validation.metadata import matches
 from gxsim.kube.apiserver.validation.pods import template_violations
-
-Object = Mapping[str, Any]
 
 _COUNTS = (
     "parallelism",

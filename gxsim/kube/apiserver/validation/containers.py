@@ -1,10 +1,10 @@
 """Validate containers: their names, images, ports, environment, mounts, probes and hooks."""
 
-from collections.abc import Mapping, Sequence
-from typing import Any
+from collections.abc import Sequence
 
 from gxsim.kube.apiserver.field_errors import (
     FieldErrors,
+    Object,
     duplicate,
     each_invalid,
     forbidden,
@@ -22,8 +22,6 @@ from gxsim.kube.apiserver.field_errors import (
 from gxsim.kube.apiserver.syntax import config_key, dns_label, port_name, port_number, relative_path, variable_name
 from gxsim.kube.apiserver.validation.resources import container_resource_violations
 from gxsim.kube.apiserver.validation.security import container_security_violations
-
-Object = Mapping[str, Any]
 
 PROTOCOLS = ("SCTP", "TCP", "UDP")
 _PULL_POLICIES = ("Always", "IfNotPresent", "Never")

@@ -1,10 +1,10 @@
 """Validate names, labels, annotations and label selectors."""
 
-from collections.abc import Callable, Mapping
-from typing import Any
+from collections.abc import Callable
 
 from gxsim.kube.apiserver.field_errors import (
     FieldErrors,
+    Object,
     each_invalid,
     forbidden,
     invalid_choice,
@@ -15,8 +15,6 @@ from gxsim.kube.apiserver.field_errors import (
 from gxsim.kube.apiserver.kinds import lookup_kind
 from gxsim.kube.apiserver.syntax import dns_label, dns_subdomain, label_value, path_segment, qualified_name
 from gxsim.model.k8s.selectors import LABEL_OPERATORS, Requirement
-
-Object = Mapping[str, Any]
 
 _ANNOTATIONS_LIMIT_BYTES = 256 * 1024
 # A CronJob appends eleven characters to form the names of its Jobs.

@@ -1,10 +1,10 @@
 """Validate NetworkPolicies and Ingresses."""
 
-from collections.abc import Mapping, Sequence
-from typing import Any
+from collections.abc import Sequence
 
 from gxsim.kube.apiserver.field_errors import (
     FieldErrors,
+    Object,
     each_invalid,
     forbidden,
     invalid,
@@ -26,8 +26,6 @@ from gxsim.kube.apiserver.syntax import (
 )
 from gxsim.kube.apiserver.validation.containers import target_port_violations
 from gxsim.kube.apiserver.validation.metadata import selector_violations
-
-Object = Mapping[str, Any]
 
 _PROTOCOLS = ("TCP", "UDP", "SCTP")
 _POLICY_TYPES = ("Ingress", "Egress")
@@ -64,12 +62,12 @@ def ingress_violations(obj: Object) -> FieldErrors:
     if backend is not None:
         yield from _backend_violations("spec.defaultBackend", backend)
     for index, rule in enumerate(rules):
-        yield from well_formed(f"spec.rules[{index}].host", rule.get("host"), _rule_host)
+        yield from well_formed(f"spec.rules[{index}].host", rule.get("host"), _rule_host_errors)
         if rule.get("http") is not None:
             yield from _paths_violations(f"spec.rules[{index}].http.paths", rule["http"].get("paths") or ())
     for index, entry in enumerate(spec.get("tls") or ()):
         for position, host in enumerate(entry.get("hosts") or ()):
-            yield from each_invalid(f"spec.tls[{index}].hosts[{position}]", host, _host_name(host))
+            yield from each_invalid(f"spec.tls[{index}].hosts[{position}]", host, _host_name_errors(host))
         yield from well_formed(f"spec.tls[{index}].secretName", entry.get("secretName"), dns_subdomain)
     yield from well_formed("spec.ingressClassName", spec.get("ingressClassName"), dns_subdomain)
 
@@ -122,12 +120,12 @@ def _block_violations(path: str, block: Object) -> FieldErrors:
             yield invalid(f"{path}.except[{index}]", part, "must be a strict subset of `cidr`")
 
 
-def _host_name(host: str) -> list[str]:
+def _host_name_errors(host: str) -> list[str]:
     return wildcard_subdomain(host) if "*" in host else dns_subdomain(host)
 
 
-def _rule_host(host: str) -> list[str]:
-    return ["must be a DNS name, not an IP address"] if is_ip_address(host) else _host_name(host)
+def _rule_host_errors(host: str) -> list[str]:
+    return ["must be a DNS name, not an IP address"] if is_ip_address(host) else _host_name_errors(host)
 
 
 def _paths_violations(path: str, entries: Sequence[Object]) -> FieldErrors:

@@ -1,10 +1,8 @@
 """Validate pods, pod templates and the top-level fields of their spec."""
 
-from collections.abc import Mapping
-from typing import Any
-
 from gxsim.kube.apiserver.field_errors import (
     FieldErrors,
+    Object,
     duplicate,
     each_invalid,
     invalid,
@@ -21,8 +19,6 @@ from gxsim.kube.apiserver.validation.resources import pod_resource_violations
 from gxsim.kube.apiserver.validation.scheduling import scheduling_violations
 from gxsim.kube.apiserver.validation.security import pod_security_violations
 from gxsim.kube.apiserver.validation.volumes import volumes_violations
-
-Object = Mapping[str, Any]
 
 _RESTART = ("Always", "OnFailure", "Never")
 _DNS = ("ClusterFirstWithHostNet", "ClusterFirst", "Default", "None")

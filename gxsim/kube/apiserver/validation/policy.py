@@ -1,11 +1,11 @@
 """Validate ResourceQuotas, LimitRanges, PriorityClasses, ConfigMaps, Secrets and RBAC objects."""
 
-from collections.abc import Mapping
 from typing import Any
 
 from gxsim.kube.apiserver.admission_context import SYSTEM_PRIORITIES
 from gxsim.kube.apiserver.field_errors import (
     FieldErrors,
+    Object,
     duplicate,
     each_invalid,
     forbidden,
@@ -22,8 +22,6 @@ from gxsim.kube.apiserver.field_errors import (
 from gxsim.kube.apiserver.pod_requests import read_resources
 from gxsim.kube.apiserver.syntax import config_key, dns_subdomain, path_segment
 from gxsim.kube.apiserver.validation.resources import QUOTA_RESOURCES, amount_violations, resource_name_violations
-
-Object = Mapping[str, Any]
 
 _RBAC_GROUP = "rbac.authorization.k8s.io"
 _MAX_USER_PRIORITY = 1_000_000_000

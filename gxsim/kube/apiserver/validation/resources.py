@@ -1,11 +1,10 @@
 """Validate container and pod-level resource requirements."""
 
-from collections.abc import Mapping
 from fractions import Fraction
-from typing import Any
 
 from gxsim.kube.apiserver.field_errors import (
     FieldErrors,
+    Object,
     each_invalid,
     forbidden,
     invalid,
@@ -23,8 +22,6 @@ from gxsim.kube.apiserver.pod_requests import (
 )
 from gxsim.kube.apiserver.syntax import qualified_name
 from gxsim.util.units import Quantity, parse_quantity
-
-Object = Mapping[str, Any]
 
 _COMPUTE = ("cpu", "memory", "ephemeral-storage")
 _COUNTED = (

@@ -1,10 +1,8 @@
 """Validate HPAs and PDBs."""
 
-from collections.abc import Mapping
-from typing import Any
-
 from gxsim.kube.apiserver.field_errors import (
     FieldErrors,
+    Object,
     forbidden,
     invalid,
     invalid_choice,
@@ -15,8 +13,6 @@ from gxsim.kube.apiserver.field_errors import (
 from gxsim.kube.apiserver.validation.int_or_percent import count_or_percent_violations, max_percent_violations
 from gxsim.kube.apiserver.validation.metadata import selector_violations
 from gxsim.util.units import parse_quantity
-
-Object = Mapping[str, Any]
 
 # Metric type -> its source field, in validation order.
 _METRIC_FIELDS = {

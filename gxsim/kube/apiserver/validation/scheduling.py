@@ -1,10 +1,11 @@
 """Validate a pod's node selector, affinity, tolerations and topology spread constraints."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from typing import Any
 
 from gxsim.kube.apiserver.field_errors import (
     FieldErrors,
+    Object,
     duplicate,
     each_invalid,
     forbidden,
@@ -17,8 +18,6 @@ from gxsim.kube.apiserver.field_errors import (
 )
 from gxsim.kube.apiserver.syntax import dns_label, dns_subdomain, label_value, qualified_name
 from gxsim.kube.apiserver.validation.metadata import label_violations, requirement_violations, selector_violations
-
-Object = Mapping[str, Any]
 
 _REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
 _PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution"

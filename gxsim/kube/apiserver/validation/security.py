@@ -1,11 +1,6 @@
 """Validate the security contexts of pods and containers. Pod Security admission is in ``pod_security``."""
 
-from collections.abc import Mapping
-from typing import Any
-
-from gxsim.kube.apiserver.field_errors import FieldErrors, forbidden, invalid, one_of, required, required_one_of
-
-Object = Mapping[str, Any]
+from gxsim.kube.apiserver.field_errors import FieldErrors, Object, forbidden, invalid, one_of, required, required_one_of
 
 _MAX_ID = 2**31 - 1
 _SECCOMP_TYPES = ("Localhost", "RuntimeDefault", "Unconfined")

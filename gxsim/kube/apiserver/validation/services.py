@@ -1,10 +1,11 @@
 """Validate Services."""
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Sequence
 from typing import Any
 
 from gxsim.kube.apiserver.field_errors import (
     FieldErrors,
+    Object,
     duplicate,
     each_invalid,
     forbidden,
@@ -25,8 +26,6 @@ from gxsim.kube.apiserver.syntax import (
 )
 from gxsim.kube.apiserver.validation.containers import PROTOCOLS, target_port_violations
 from gxsim.kube.apiserver.validation.metadata import label_violations
-
-Object = Mapping[str, Any]
 
 _TYPES = ("ClusterIP", "ExternalName", "LoadBalancer", "NodePort")
 _TRAFFIC = ("Cluster", "Local")

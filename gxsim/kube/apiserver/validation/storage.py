@@ -1,10 +1,8 @@
 """Validate PVCs, PVs and StorageClasses."""
 
-from collections.abc import Mapping
-from typing import Any
-
 from gxsim.kube.apiserver.field_errors import (
     FieldErrors,
+    Object,
     forbidden,
     invalid,
     not_supported,
@@ -19,8 +17,6 @@ from gxsim.kube.apiserver.pod_requests import declared_resources, read_resources
 from gxsim.kube.apiserver.syntax import dns_subdomain, path_without_backsteps, qualified_name
 from gxsim.kube.apiserver.validation.metadata import selector_violations
 from gxsim.kube.apiserver.validation.scheduling import node_selector_violations
-
-Object = Mapping[str, Any]
 
 _ACCESS_MODES = ("ReadOnlyMany", "ReadWriteMany", "ReadWriteOnce", "ReadWriteOncePod")
 _VOLUME_MODES = ("Block", "Filesystem")

@@ -1,14 +1,20 @@
 """Validate updates to existing objects against their immutable fields."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from dataclasses import replace
 from fractions import Fraction
 from typing import Any
 
-from gxsim.kube.apiserver.field_errors import FORBIDDEN, FieldError, FieldErrors, forbidden, format_field_value, invalid
+from gxsim.kube.apiserver.field_errors import (
+    FORBIDDEN,
+    FieldError,
+    FieldErrors,
+    Object,
+    forbidden,
+    format_field_value,
+    invalid,
+)
 from gxsim.util.units import parse_quantity
-
-Object = Mapping[str, Any]
 
 _STATEFUL_SET_MUTABLE = (
     "replicas",

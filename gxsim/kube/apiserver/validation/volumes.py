@@ -1,10 +1,10 @@
 """Validate the volumes of a pod."""
 
-from collections.abc import Callable, Mapping
-from typing import Any
+from collections.abc import Callable
 
 from gxsim.kube.apiserver.field_errors import (
     FieldErrors,
+    Object,
     duplicate,
     forbidden,
     invalid,
@@ -16,8 +16,6 @@ from gxsim.kube.apiserver.syntax import dns_label, relative_path
 from gxsim.kube.apiserver.validation.containers import field_path_violations
 from gxsim.kube.apiserver.validation.storage import claim_spec_violations, host_path_violations
 from gxsim.util.units import parse_quantity
-
-Object = Mapping[str, Any]
 
 # In the API server's validation order. Every type after the first is reported as an error.
 _TYPES = (

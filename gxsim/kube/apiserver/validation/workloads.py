@@ -1,10 +1,8 @@
 """Validate Deployments, ReplicaSets, StatefulSets and DaemonSets."""
 
-from collections.abc import Mapping
-from typing import Any
-
 from gxsim.kube.apiserver.field_errors import (
     FieldErrors,
+    Object,
     forbidden,
     invalid,
     invalid_choice,
@@ -19,8 +17,6 @@ from gxsim.kube.apiserver.validation.int_or_percent import count_or_percent_viol
 from gxsim.kube.apiserver.validation.metadata import matches, selector_violations
 from gxsim.kube.apiserver.validation.pods import template_violations
 from gxsim.kube.apiserver.validation.storage import claim_spec_violations
-
-Object = Mapping[str, Any]
 
 
 def deployment_violations(obj: Object) -> FieldErrors:

@@ -31,9 +31,8 @@ def find_product(entry: RemedyEntry) -> StoreProduct | None:
     stand_in = entry.becomes
     if stand_in is None or not stand_in.replaces_pods:
         return None
-    return PRODUCTS.get(stand_in.resource or stand_in.chart) or StoreProduct(
-        partial(_build_preview, stand_in), OLD_PORT
-    )
+    product = PRODUCTS.get(stand_in.resource or stand_in.chart)
+    return product or StoreProduct(partial(_build_preview, stand_in), OLD_PORT)
 
 
 def _build_preview(stand_in: RemedyStandIn, order: StoreOrder) -> NewStore:
