@@ -24,7 +24,7 @@ from gxsim.model.spec.plan import KIND as PLAN
 from gxsim.model.spec.plan import Plan
 from gxsim.model.spec.study import KIND as STUDY
 from gxsim.model.spec.study import Study
-from gxsim.model.spec.suite import BENCH_SUITE, FORMER_NAMES, SUITE, TOLERATED, BenchCase, BenchSuite
+from gxsim.model.spec.suite import BENCH_SUITE, SUITE, TOLERATED, BenchCase, BenchSuite
 from gxsim.simulation.faults.kinds import EXTRA_PARAMETERS, WORKFLOW, WORKFLOW_ACTIONS, list_fault_kinds
 from gxsim.util.units import DURATION_UNITS
 
@@ -125,7 +125,7 @@ def _fields(cls: type, definitions: dict[str, Schema], *, in_fault: bool = False
         if cls is Fault and name == "at":
             value = {"anyOf": [value, _text(_HALF_OF_DAY, "a time of day such as 2:30 pm")]}
         if cls in (BenchSuite, BenchCase) and name == "tolerance":
-            metrics = dict.fromkeys((*TOLERATED, *FORMER_NAMES), value["additionalProperties"])
+            metrics = dict.fromkeys(TOLERATED, value["additionalProperties"])
             value = {"type": "object", "properties": metrics, "additionalProperties": False}
         value = {"allOf": [value]} if "$ref" in value else value  # siblings of $ref are ignored
         properties[name] = {"description": describe_field(field), **value, **_default(field)}

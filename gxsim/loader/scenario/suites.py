@@ -26,7 +26,6 @@ from gxsim.model.spec.suite import (
     BenchSuite,
     is_target,
     read_expectation,
-    with_current_names,
 )
 from gxsim.util.git_commit import find_commit
 from gxsim.util.memory_files import is_live
@@ -100,7 +99,7 @@ def _find_name_errors(document: Document) -> Iterator[ScenarioError]:
     parts: list[tuple[FieldPath, Any]] = [(("spec",), spec)]
     parts += [(("spec", "cases", i), case) for i, case in enumerate(list_at(spec, "cases"))]
     for path, part in parts:
-        for metric in with_current_names(mapping_at(part, "tolerance")):
+        for metric in mapping_at(part, "tolerance"):
             if metric not in TOLERATED:
                 yield document.error((*path, "tolerance", metric), f"unknown metric; {suggest_name(metric, TOLERATED)}")
         for i, text in enumerate(list_at(part, "expect")):

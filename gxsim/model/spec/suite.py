@@ -35,7 +35,6 @@ EXPECTATION_METRICS = {
     ANSWERED: MEASURES[ANSWERED],
     **{name: (False, "percent" if "percent" in name else "count", title) for name, (_, title) in METRICS.items()},
 }
-FORMER_NAMES: dict[str, str] = {}  # old metric name to current name; stored files may keep the old one
 
 ALL_FIGURES = {**METRICS, **SIMULATED_METRICS, **OPTIMALITY_METRICS, SCORE: (HIGHER, "score (%)")}
 TOLERATED = (*ALL_FIGURES, "quorum", "moved")  # the metrics that a tolerance may name
@@ -235,8 +234,3 @@ def is_target(expectation: Expectation) -> bool:
     if expectation.measure not in (UNAVAILABLE, WRITES_LOST):
         return False
     return expectation.comparison in ("<", "<=", "==") and expectation.holds(0.0)
-
-
-def with_current_names(metrics: Mapping[str, float]) -> dict[str, float]:
-    """Rename the keys of *metrics*, from a baseline, history or tolerance, to the current metric names."""
-    return {FORMER_NAMES.get(name, name): value for name, value in metrics.items()}

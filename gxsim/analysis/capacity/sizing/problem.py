@@ -72,7 +72,7 @@ from gxsim.loader.node_pools.membership import find_pools
 from gxsim.loader.nodes.machine_types import machine_type_of
 from gxsim.loader.nodes.node_shape import DEFAULTS, split_shape
 from gxsim.loader.nodes.prices import Price, assume_common_currency, checked_price, monthly_cost
-from gxsim.model.base.notes import ASSUMED, LEFT_OUT, UNKNOWN, NoGap, Note, NoteCode
+from gxsim.model.base.notes import ASSUMED, LEFT_OUT, UNKNOWN, NoGap, Note
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.node import Node, zone_of
 from gxsim.model.k8s.volume_drivers import ZONE

@@ -42,7 +42,7 @@ from gxsim.loader.scenario.suites import SuiteFile, parse_suite
 from gxsim.model.base.notes import Gap, Note
 from gxsim.model.base.table import AnyTable, Column, Row, Table, TableSchema
 from gxsim.model.spec.placement_metrics import HIGHER, LOWER, NEITHER, SIMULATED_METRICS
-from gxsim.model.spec.suite import ALL_FIGURES, SCORE, Accepted, BenchSuite, Disruption, with_current_names
+from gxsim.model.spec.suite import ALL_FIGURES, SCORE, Accepted, BenchSuite, Disruption
 from gxsim.util.sentences import Option, Sentence
 from gxsim.util.units import listed
 
@@ -390,9 +390,7 @@ def compare(
     suite: BenchSuite, before: Mapping[str, CaseMeasurement], now: Sequence[CaseMeasurement]
 ) -> list[MetricComparison]:
     """Compare every metric of every case with the baseline *before*, and return the results worst first."""
-    tolerances = {
-        case.name: with_current_names(suite.tolerance) | with_current_names(case.tolerance) for case in suite.cases
-    }
+    tolerances = {case.name: {**suite.tolerance, **case.tolerance} for case in suite.cases}
     findings: list[MetricComparison] = []
     for measured in now:
         known = before.get(measured.name)

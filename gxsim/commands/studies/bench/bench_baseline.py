@@ -20,7 +20,7 @@ from gxsim.loader.files.documents import Document
 from gxsim.loader.files.fields import suggest_name
 from gxsim.loader.files.reader import read_one
 from gxsim.loader.files.typed_values import check_kind, read_typed
-from gxsim.model.spec.suite import ALL_FIGURES, BenchSuite, with_current_names
+from gxsim.model.spec.suite import ALL_FIGURES, BenchSuite
 from gxsim.util.atomic_write import write_file
 from gxsim.version import VERSION
 
@@ -108,7 +108,7 @@ def _decode_case(name: str, case: _Case, document: Document) -> CaseMeasurement:
     Raises ScenarioError at the invalid field in *document*.
     """
     known = [*ALL_FIGURES]
-    metrics = with_current_names(case.figures)
+    metrics = dict(case.figures)
     for metric in metrics:
         if metric not in known:
             raise document.error(("cases", name, "figures", metric), f"unknown metric; {suggest_name(metric, known)}")

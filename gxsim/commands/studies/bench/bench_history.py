@@ -11,7 +11,6 @@ from msgspec.structs import replace
 
 from gxsim.commands.studies.bench.bench_measurement import CaseMeasurement
 from gxsim.errors import Argument, ScenarioError
-from gxsim.model.spec.suite import with_current_names
 from gxsim.util.atomic_write import write_file
 from gxsim.util.file_formats import BENCH_HISTORY_FORMAT
 from gxsim.util.git_commit import find_commit
@@ -76,8 +75,7 @@ def read_history(path: Path, suite: str) -> list[HistoryEntry]:
         if entry.suite != suite:
             problem = f"belongs to suite {entry.suite!r}, not {suite!r}; name another file"
             raise ScenarioError(f"{path}:{number}", problem)
-        cases = {name: with_current_names(metrics) for name, metrics in entry.cases.items()}
-        entries.append(replace(entry, cases=cases))
+        entries.append(entry)
     return merge_by_commit(entries)
 
 

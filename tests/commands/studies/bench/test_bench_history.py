@@ -17,7 +17,6 @@ from gxsim.commands.studies.bench.report.history_plot import figure
 from gxsim.commands.studies.bench.report.metric_files import format_openmetrics
 from gxsim.errors import ScenarioError
 from gxsim.model.spec.placement_metrics import METRICS, OPTIMALITY_METRICS, SIMULATED_METRICS
-from gxsim.model.spec.suite import FORMER_NAMES
 from tests.support.cases.diffs import git, write_suite
 
 RELEASED = """nodes pods pending refused cpu_percent memory_percent fullest_percent imbalance_percent
@@ -111,15 +110,14 @@ def test_names_of_cases_and_groups_are_labels():
 
 
 def test_every_released_figure_is_known_by_its_name():
-    assert {FORMER_NAMES.get(name, name) for name in RELEASED.split()} <= {*METRICS, *SIMULATED_METRICS}
+    assert set(RELEASED.split()) <= {*METRICS, *SIMULATED_METRICS}
 
 
 @pytest.mark.slow
-def test_a_better_name_or_a_new_figure_fails_no_old_baseline(monkeypatch):
-    monkeypatch.setitem(FORMER_NAMES, "room", "headroom")
-    Path("suite.yaml").write_text(Path("suite.yaml").read_text().replace("{cases", "{tolerance: {room: 1}, cases"))
+def test_a_new_figure_fails_no_old_baseline():
+    Path("suite.yaml").write_text(Path("suite.yaml").read_text().replace("{cases", "{tolerance: {headroom: 1}, cases"))
     now = bench("suite.yaml", speed=False)
-    old = CaseMeasurement(name="all", figures={"room": now.measured[0].figures["headroom"] + 1})
+    old = CaseMeasurement(name="all", figures={"headroom": now.measured[0].figures["headroom"] + 1})
     write_baseline("baseline", now.suite, [old])
     answer = bench("suite.yaml", baseline="baseline", speed=False)
     assert answer.passed

@@ -36,7 +36,6 @@ from gxsim.model.spec.suite import (
     is_objective,
     matches_name,
     read_expectation,
-    with_current_names,
 )
 from gxsim.simulation.dependencies.graph import Vertex, service_vertex
 from gxsim.util.units import human_duration, listed
@@ -299,8 +298,8 @@ def _list_looser_settings(old: object, new: object, settings: Settings) -> Itera
 
 
 def _list_raised_tolerances(old: Mapping[str, float], new: Mapping[str, float]) -> Iterator[tuple[str, str, str]]:
-    for metric, after in with_current_names(new).items():
-        before = with_current_names(old).get(metric, 0.0)
+    for metric, after in new.items():
+        before = old.get(metric, 0.0)
         if after > before:
             yield f"tolerance.{metric}", f"{before:g}", f"{after:g}"
 
