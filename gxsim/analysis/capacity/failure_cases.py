@@ -59,9 +59,8 @@ def _classify_failures(
     """
     size = len(largest[0])
     control_plane_down = _find_fatal_failures(control_plane, largest)
-    webhook_down = [
-        nodes for nodes in _find_fatal_failures(webhooks, largest) if not control_plane.explain_outage(nodes)
-    ]
+    fatal_for_webhooks = _find_fatal_failures(webhooks, largest)
+    webhook_down = [nodes for nodes in fatal_for_webhooks if not control_plane.explain_outage(nodes)]
     why = ""
     if control_plane_down:
         why = control_plane.explain_outage(control_plane_down[0])

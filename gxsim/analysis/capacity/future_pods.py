@@ -45,9 +45,7 @@ class FuturePods:
         return [_describe_hpa_regression(old, new) for old, new in hpas if not old.limited_by]
 
     def caveats(self, changed: FuturePods) -> Iterator[str]:
-        """Describe a minor regression in the *changed* cluster: an HPA with less capacity, or more Pending pods at
-        peak.
-        """
+        """Describe a minor regression in *changed*: an HPA with less capacity, or more Pending pods at peak."""
         if rows := self._hpas_with_less_capacity(changed):
             yield _describe_hpa_regression(*rows[0]) + (f" ({len(rows)} HPAs are affected)" if rows[1:] else "")
         elif (increase := changed.peak.pending - self.peak.pending) > 0:
@@ -75,8 +73,7 @@ def explain_next_pods(state: ClusterState, profile: SchedulerProfile) -> dict[st
             continue
         if owner.template.ephemeral_volumes:
             bind_immediately(state)
-        why = brief_text(pending_reason(framework.decide(pod)))
-        reasons[f"{owner.kind} {owner.key}"] = why
+        reasons[f"{owner.kind} {owner.key}"] = brief_text(pending_reason(framework.decide(pod)))
         state.delete(pod)
     return reasons
 

@@ -15,10 +15,8 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.analysis.fit.buying.offers import rank_existing_shapes
-from gxsim.analysis.fit.displaced_pods import belongs_to_node
+from gxsim.analysis.fit.displaced_pods import belongs_to_node, can_use_node
 from gxsim.analysis.fixes.edits.stand_ins import find_original, is_stand_in
-from gxsim.kube.controllers.admission.node_name import selects_node
-from gxsim.kube.scheduler.plugins.taint_toleration import first_untolerated
 from gxsim.kube.state import CPU, MEMORY, ClusterState, pod_workload_key, pod_workload_kind, top_owner
 from gxsim.loader.case import Case
 from gxsim.loader.node_pools.membership import find_pools, name_pools
@@ -64,7 +62,7 @@ def find_large_workloads(state: ClusterState, new_nodes: Sequence[Node]) -> tupl
     @cache
     def measure_share(template_row: int) -> float:
         template = state.templates[template_row]
-        if not _can_use(template, node):
+        if not can_use_node(template, node):
             return 0.0
         return max(template.requests.get(name, 0) / max(node.allocatable.get(name, 0), 1) for name in ("cpu", "memory"))
 
@@ -93,13 +91,9 @@ def find_exposed_daemon_sets(state: ClusterState, workloads: Sequence[str]) -> t
         if pod_workload_kind(state, pod) != "DaemonSet" or not state.requests_of(pod)[[CPU, MEMORY]].any():
             continue
         priority, node = state.template_of(pod).priority, state.nodes[state.pod_node[pod]]
-        if any(template.priority == priority and _can_use(template, node) for template in preemptors):
+        if any(template.priority == priority and can_use_node(template, node) for template in preemptors):
             exposed.add(pod_workload_key(state, pod))
     return tuple(sorted(exposed))
-
-
-def _can_use(template: PodTemplate, node: Node) -> bool:
-    return selects_node(template, node) and not first_untolerated(node.taints, template.tolerations)
 
 
 def measure_pod_shares(state: ClusterState) -> NDArray[np.float64]:

@@ -43,7 +43,6 @@ def notes_on_objectives(planned: Case, removed_nodes: Sequence[str], suite: Suit
     for objective in suite.objectives:
         result = meter.judge(objective)
         if result.status not in (Status.MET, Status.ACCEPTED):
-            gap = Gap(
-                (), GapReason.UNJUDGED_OBJECTIVE, f"{objective.text} {condition}".rstrip() + f": {result.describe()}"
-            )
+            subject = f"{objective.text} {condition}".rstrip()
+            gap = Gap((), GapReason.UNJUDGED_OBJECTIVE, f"{subject}: {result.describe()}")
             yield Note(category=UNKNOWN, subject=objective.text, reason=result.describe(), gap=gap)

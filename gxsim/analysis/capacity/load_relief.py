@@ -15,7 +15,7 @@ from dataclasses import dataclass, replace
 from enum import StrEnum
 from fractions import Fraction
 from itertools import chain
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -42,9 +42,7 @@ from gxsim.model.k8s.pod import Container, PodTemplate
 from gxsim.simulation.results.overloads import FULL, Bottleneck, Resource, Shortage
 from gxsim.util.units import Quantity
 lazy from gxsim.analysis.capacity.load.load_limits import MAX_RESCHEDULED
-
-if TYPE_CHECKING:
-    from gxsim.analysis.questions.latency.highest_load import ObjectiveLimit
+lazy from gxsim.analysis.questions.latency.highest_load import ObjectiveLimit
 
 MARGIN = 1.1  # assumed: above the need, because pods may land on other nodes than the simulated ones
 MAX_NODE_SHARE = 0.25  # of a node's CPU; a workload that can have more pods does not get larger ones

@@ -9,7 +9,7 @@ from gxsim.analysis.base.runs.parallel import Nodes
 from gxsim.analysis.fit.checker import FitChecker
 from gxsim.analysis.fit.displaced_pods import list_pods_needing_nodes
 from gxsim.analysis.fit.outcomes import PendingPods, list_unplaced_pods
-from gxsim.analysis.fit.sampling import choose_node_sets
+from gxsim.analysis.fit.sampling import choose_node_sets, name_failure
 from gxsim.analysis.fixes.edits.stand_ins import find_original
 from gxsim.analysis.fixes.remediation.causes import Unavailability
 from gxsim.analysis.fixes.remediation.proposal import Proposal
@@ -73,9 +73,8 @@ def tabulate_pending(situations: Iterable[PendingCounts]) -> Table[PendingWorklo
 def find_pending_after(state: ClusterState, profile: SchedulerProfile, failed_nodes: Nodes) -> PendingPods:
     """Return the pods that could move but find no node once *failed_nodes* are down. There may be none."""
     after = FitChecker(state, profile).reschedule(failed_nodes, list_pods_needing_nodes(state, failed_nodes))
-    lost = " and ".join(state.nodes[node].name for node in failed_nodes)
     pods = [decision.pod for decision in list_unplaced_pods(after)]
-    return PendingPods(after.state, profile, pods, lost, nodes=failed_nodes)
+    return PendingPods(after.state, profile, pods, name_failure(state, failed_nodes, ""), nodes=failed_nodes)
 
 
 def find_other_helped_pods(

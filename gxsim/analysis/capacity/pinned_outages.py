@@ -84,9 +84,8 @@ class _OutageFinder:
         state, owner = self._state, self._owners[pod]
         if owner != NO_OWNER and is_left[self._owners == owner].any():
             return False
-        services = (
-            service for service in state.cluster.services if service.namespace == state.template_of(pod).namespace
-        )
+        namespace = state.template_of(pod).namespace
+        services = (service for service in state.cluster.services if service.namespace == namespace)
         memberships = [is_member for service in services if (is_member := service_pod_mask(state, service))[pod]]
         if not memberships:
             return bool(owner != NO_OWNER)  # Nobody calls such a bare pod.

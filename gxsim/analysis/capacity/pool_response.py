@@ -9,15 +9,12 @@ from collections.abc import Callable, Collection, Iterable
 
 from gxsim.analysis.fit.buying.offers import Offer
 from gxsim.analysis.fit.buying.trial_nodes import add_node
+from gxsim.analysis.fit.displaced_pods import can_use_node
 from gxsim.analysis.fit.outcomes import PendingPods
 from gxsim.analysis.fit.placer import PodPlacer
-from gxsim.kube.controllers.admission.node_name import selects_node
 from gxsim.kube.node_pools.repair import assume_repairs
 from gxsim.kube.scheduler import trial_state
-from gxsim.kube.scheduler.plugins.taint_toleration import first_untolerated
 from gxsim.kube.state.node_pools import PoolActivity
-from gxsim.model.k8s.node import Node
-from gxsim.model.k8s.pod import PodTemplate
 
 # Lists the nodes that autoscalers may add for the pods of a shortage, the preferred one first.
 ListOffers = Callable[[PendingPods], Iterable[Offer]]
@@ -51,7 +48,7 @@ def _scale_up(shortage: PendingPods, offers: Iterable[Offer]) -> PendingPods | N
     for offer in offers:
         if shortage.zone and offer.zone == shortage.zone:
             continue
-        if not any(selects_node(template, offer.node) and _tolerates(template, offer.node) for template in templates):
+        if not any(can_use_node(template, offer.node) for template in templates):
             continue  # Adding a node to find that out takes far longer.
         state = trial_state(shortage.state)
         add_node(state, offer.node, shortage.profile, offer.like)
@@ -59,7 +56,3 @@ def _scale_up(shortage: PendingPods, offers: Iterable[Offer]) -> PendingPods | N
         if len(pods) < len(shortage.pods):
             return shortage._replace(state=state, pods=pods)
     return None
-
-
-def _tolerates(template: PodTemplate, node: Node) -> bool:
-    return not first_untolerated(node.taints, template.tolerations)

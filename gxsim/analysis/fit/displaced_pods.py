@@ -4,7 +4,6 @@ import math
 from collections import defaultdict
 from collections.abc import Collection, Sequence
 from enum import Enum, auto
-from itertools import chain
 
 import numpy as np
 
@@ -14,10 +13,12 @@ from gxsim.kube.controllers.node.node_lifecycle import UNREACHABLE
 from gxsim.kube.controllers.node.taint_eviction import toleration_s
 from gxsim.kube.controllers.workloads.job_counts import replaces_only_failed
 from gxsim.kube.scheduler.nodes import NodeTable
+from gxsim.kube.scheduler.plugins.taint_toleration import first_untolerated
 from gxsim.kube.state import NO_OWNER, PENDING, READY, ClusterState, pod_workload_kind
 from gxsim.kube.state.operators import returns_with_node
 from gxsim.kube.state.provided_volumes import find_volume_providers
 from gxsim.kube.state.selection import pods_on_nodes
+from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.operator_profile import REPLICAS
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.simulation.reasons import Reason, ReasonCode
@@ -44,6 +45,11 @@ class NodeDisruption(Enum):
 def belongs_to_node(state: ClusterState, pod: int) -> bool:
     """Return True for DaemonSet pods and static pods, which are never evicted and end with their node."""
     return pod_workload_kind(state, pod) == "DaemonSet" or bool(state.details.pod_static[pod])
+
+
+def can_use_node(template: PodTemplate, node: Node) -> bool:
+    """Return True if pods of *template* select *node*, and tolerate its taints."""
+    return selects_node(template, node) and not first_untolerated(node.taints, template.tolerations)
 
 
 def rescheduling_blocker(
@@ -85,7 +91,7 @@ def list_reschedulable_pods(
 def find_stranded_pods(state: ClusterState) -> list[int]:
     """Return the indices of the pods on NotReady nodes that will be evicted and rescheduled."""
     not_ready = np.flatnonzero(state.node_exists & (state.node_ready != READY)).tolist()
-    return [pod for pod in pods_on_nodes(state, not_ready) if is_reschedulable(state, pod, not_ready)]
+    return list_reschedulable_pods(state, not_ready)
 
 
 def list_eviction_waves(
@@ -190,5 +196,5 @@ def _may_hold_replicas(state: ClusterState, pod: int) -> bool:
         return True
     if any(node in (*copies.healthy, *copies.unfinished) for copies in group.copies.values()):
         return True
-    providers = chain.from_iterable(find_volume_providers(state).values())
+    providers = (*of_volume for of_volume in find_volume_providers(state).values())
     return any(provider.group.key == group.key and node in provider.domains for provider in providers)

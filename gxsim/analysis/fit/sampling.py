@@ -80,9 +80,8 @@ def choose_node_sets(state: ClusterState, size: int, limit: int = MAX_NODE_SETS)
         chosen = set(list(dict.fromkeys([*islice(leaders, limit // 2), *ranked]))[:limit])
         return [(node,) for node in ranked if node in chosen]
     costliest = heapq.nlargest(size + limit, nodes, key=lambda node: cost[node])
-    return heapq.nlargest(
-        limit, combinations(costliest, size), key=lambda node_set: sum(cost[node] for node in node_set)
-    )
+    node_sets = combinations(costliest, size)
+    return heapq.nlargest(limit, node_sets, key=lambda node_set: sum(cost[node] for node in node_set))
 
 
 def choose_single_nodes(state: ClusterState) -> list[Nodes]:

@@ -4,15 +4,15 @@ import math
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cache, cached_property, partial
+from typing import NamedTuple
 
 import numpy as np
 from msgspec import Struct
 from numpy.typing import NDArray
 
 from gxsim.analysis.capacity.copies.identical_replicas import attachable_copies, is_representative
-from gxsim.analysis.capacity.copies.preemption import admitted_templates
 from gxsim.analysis.fit.outcomes import Rescheduling
-from gxsim.analysis.fit.placement.increments import Increment, Tenant
+from gxsim.analysis.fit.placement.increments import Increment, Tenant, admitted_templates
 from gxsim.analysis.fit.placement.resource_measures import (
     REQUESTS,
     Amounts,
@@ -147,10 +147,8 @@ def count_capacity(
     template = plain_pod_template(increment, search.profile)
     if template is None:
         recount = RequestRewriter(measure)
-        count_admitted = partial(count_quota_capacity, state, increment)
-        return _fit_copies(
-            recount.state(state), increment, recount, search, lost=lost, held=held, count_admitted=count_admitted
-        )
+        fitter = _CopyFitter(increment, recount, search, lost, held, partial(count_quota_capacity, state, increment))
+        return fitter.fit(recount.state(state))
     amounts = measure.amounts(state, template, f"{template.namespace}/{increment.name}")
     rules = run_filters(state, template, search.profile)
     capacity = _count_by_node(state, template, amounts, compute_free_resources(state, measure), rules, lost)
@@ -191,43 +189,29 @@ class CapacityAfterFailures:
         rules = rules if rules.is_static else run_filters(rescheduled.state, template, search.profile)
         if allowance.has_quotas and self._changes_quota_usage(rescheduled, moves):
             allowance = _QuotaAllowance(rescheduled.state, template)
-        capacities = []
+        state, workload, capacities = rescheduled.state, f"{template.namespace}/{self._increment.name}", []
         for counted in self._counted:
-            amounts = counted.measure.amounts(
-                rescheduled.state, template, f"{template.namespace}/{self._increment.name}"
-            )
-            capacity = _count_by_node(
-                rescheduled.state, template, amounts, counted.free_after(rescheduled, moves), rules, rescheduled.nodes
-            )
+            amounts, free = counted.measure.amounts(state, template, workload), counted.free_after(rescheduled, moves)
+            capacity = _count_by_node(state, template, amounts, free, rules, rescheduled.nodes)
             capacities.append(allowance.cap(capacity) if counted.measure.is_enforced and search.quotas else capacity)
         return capacities
 
     def _count_complex_copies(self, rescheduled: Rescheduling, moves: PodMoves | None) -> list[Capacity]:
-        """Count the copies that fit after a node failure, for an increment that is not a plain pod (see ``is_plain``).
-
-        Return one capacity per resource measure. *rescheduled* is the cluster after the failure. *moves* lists the pods
-        that only changed nodes, or is None if the failure changed more than that.
-        """
-        increment, search, lost = self._increment, self._search, rescheduled.nodes
-        held = find_attached_volumes(self._state, lost)
+        """Do as ``_count_ignoring_pending`` for an increment that is not a plain pod (see ``is_plain``)."""
+        held = find_attached_volumes(self._state, rescheduled.nodes)
 
         def count_admitted(*, max_copies: int) -> Capacity | None:
             if self._changes_quota_usage(rescheduled, moves):
-                return count_quota_capacity(rescheduled.state, increment, max_copies=max_copies)
+                return count_quota_capacity(rescheduled.state, self._increment, max_copies=max_copies)
             return self._admitted_by_quota
 
-        return [
-            _fit_copies(
-                counted.state_after(rescheduled, moves),
-                increment,
-                counted.recount,
-                search,
-                lost=lost,
-                held=held,
-                count_admitted=count_admitted,
+        capacities = []
+        for counted in self._counted:
+            fitter = _CopyFitter(
+                self._increment, counted.recount, self._search, rescheduled.nodes, held, count_admitted
             )
-            for counted in self._counted
-        ]
+            capacities.append(fitter.fit(counted.state_after(rescheduled, moves)))
+        return capacities
 
     def _changes_quota_usage(self, rescheduled: Rescheduling, moves: PodMoves | None) -> bool:
         """Return False if pods only moved. One that stays Terminating without a replacement no longer counts."""
@@ -401,90 +385,115 @@ def count_quota_capacity(state: ClusterState, increment: Increment, *, max_copie
 # ---- other increments, one copy at a time ---------------------------------------------------------------------------
 
 
-def _fit_copies(
-    trial: ClusterState,
-    increment: Increment,
-    recount: RequestRewriter,
-    search: SearchOptions,
-    *,
-    lost: Collection[int],
-    held: Mapping[str, int] | None,
-    count_admitted: Callable[..., Capacity | None],
-) -> Capacity:
-    """Count the copies of *increment* that fit in *trial*: by formula if possible, else by scheduling each.
+class _CopyFitter(NamedTuple):
+    """Counts the copies of an ``increment`` that is not a plain pod. Each method may modify the state that it is given.
 
-    *trial* may be modified. *recount* has rewritten its requests to the measure in use, and does so for the copies.
-    *lost* and *held* are as for ``count_capacity``. *count_admitted* returns how many copies the quotas admit, and may
-    stop at the limit that it is given.
+    ``recount`` has rewritten the requests in that state to the measure in use, and does so for the copies. No copy goes
+    to ``failed_nodes``, and ``held`` maps the volumes still attached there to their nodes. ``count_admitted`` returns
+    how many copies the quotas admit, and may stop at the limit that it is given.
     """
-    is_full = _find_full_disks(trial, admitted_templates(trial, increment, recount) if has_small_disks(trial) else [])
-    trial.allocatable[is_full, PODS] = 0
-    capacity = None
-    if not search.by_node and not isinstance(increment, Tenant):
-        capacity = _count_copies(trial_state(trial), increment, recount, search, lost, count_admitted)
-    capacity = capacity or _place_copies(trial, increment, recount, search, lost, held)
-    if not (is_full := is_full & (capacity.codes >= 0)).any():
-        return capacity
-    codes = np.where(is_full, len(capacity.reasons), capacity.codes)
-    return replace(capacity, codes=codes, reasons=(*capacity.reasons, NO_IMAGE_DISK))
 
+    increment: Increment
+    recount: RequestRewriter
+    search: SearchOptions
+    failed_nodes: Collection[int]
+    held: Mapping[str, int] | None
+    count_admitted: Callable[..., Capacity | None]
 
-def _count_copies(
-    trial: ClusterState,
-    increment: Increment,
-    recount: RequestRewriter,
-    search: SearchOptions,
-    failed_nodes: Collection[int],
-    count_admitted: Callable[..., Capacity | None],
-) -> Capacity | None:
-    """Count the copies of a single-pod *increment* that fit in *trial*, without scheduling them one by one.
+    @property
+    def has_quotas(self) -> bool:
+        """Whether quotas apply. They only count the configured requests and limits."""
+        return self.search.quotas and self.recount.measure.is_enforced
 
-    Every node that accepts the first copy takes as many as fit, or one if the copies exclude each other. The result
-    equals that of ``_place_copies``, without ``by_node``. Return None if this shortcut does not apply. *trial* is
-    modified. *count_admitted* returns how many copies the ResourceQuotas admit. *recount* rewrites the requests of the
-    copies to the measure in use, such as limits or usage.
-    """
-    admission, profile = Admission(trial), replace(search.profile, preemption=False)
-    admission.quotas.clear()
-    try:
-        [pod] = increment.create(trial, admission, 1, recount)
-        if not is_representative(trial, pod, profile):
+    def fit(self, trial: ClusterState) -> Capacity:
+        """Count the copies that fit in *trial*: by formula if possible, else by scheduling each."""
+        templates = admitted_templates(trial, self.increment, self.recount) if has_small_disks(trial) else []
+        is_full = _find_full_disks(trial, templates)
+        trial.allocatable[is_full, PODS] = 0
+        capacity = None
+        if not self.search.by_node and not isinstance(self.increment, Tenant):
+            capacity = self._count_copies(trial_state(trial))
+        capacity = capacity or self._place_copies(trial)
+        if not (is_full := is_full & (capacity.codes >= 0)).any():
+            return capacity
+        codes = np.where(is_full, len(capacity.reasons), capacity.codes)
+        return replace(capacity, codes=codes, reasons=(*capacity.reasons, NO_IMAGE_DISK))
+
+    def _count_copies(self, trial: ClusterState) -> Capacity | None:
+        """Count the copies of a single pod without scheduling them one by one, or return None if that is impossible.
+
+        Every node that accepts the first copy takes as many as fit, or one if the copies exclude each other. The result
+        equals that of ``_place_copies``, without ``by_node``.
+        """
+        max_copies = self.search.max_copies
+        admission, profile = Admission(trial), replace(self.search.profile, preemption=False)
+        admission.quotas.clear()
+        try:
+            [pod] = self.increment.create(trial, admission, 1, self.recount)
+            if not is_representative(trial, pod, profile):
+                return None
+            if trial.pod_ordinal[pod] >= 0 and max_copies > 1:  # the last name is the longest and may be invalid
+                self.increment.create(trial, admission, max_copies, self.recount)
+        except AdmissionError:
             return None
-        if trial.pod_ordinal[pod] >= 0 and search.max_copies > 1:  # the last name is the longest and may be invalid
-            increment.create(trial, admission, search.max_copies, recount)
-    except AdmissionError:
-        return None
-    framework = Framework(trial, profile)
-    by_filter, attachable = framework.pods_per_node(pod), np.full(len(trial.nodes), math.inf)
-    if by_filter.pop(VOLUME_LIMITS, None) is not None:
-        attachable = attachable_copies(trial, trial.template_of(pod))
-    per_node = min(by_filter.values(), default=math.inf)
-    if not per_node or (feasible := framework.feasible(pod))[list(failed_nodes)].any():
-        return None
-    request = trial.requests_of(pod)
-    requested = np.flatnonzero(request > 0)
-    copies = (
-        np.maximum((trial.allocatable - trial.requested)[:, requested] // request[requested], 0).min(axis=1) * feasible
-    )
-    copies = np.minimum(copies, per_node).astype(np.int64)
-    fits, zeros = int(copies.sum()), np.zeros(len(trial.nodes), np.int64)
-    has_quotas = search.quotas and recount.measure.is_enforced
-    quota = count_admitted(max_copies=min(search.max_copies, fits + 1)) if has_quotas else None
-    bound = quota or Capacity(fits=search.max_copies, by_node=zeros, codes=zeros - 1, limited=True)
-    if bound.fits <= np.minimum(copies, attachable).sum():
-        return bound
-    if (copies >= attachable)[feasible].any():
-        return None
-    if per_node == 1:
-        _bind_clones(trial, pod, np.flatnonzero(copies).tolist())
-    else:
-        trial.allocatable -= copies[:, None] * request
         framework = Framework(trial, profile)
-    decision = framework.decide(pod)  # explains what limits the copies once all nodes are full
-    if decision.scheduled:  # the scheduler profile ignores a resource
-        return None
-    reasons, codes = _encode_violations(decision, zeros - 1, failed_nodes)
-    return Capacity(fits=fits, by_node=zeros, codes=codes, reasons=reasons)
+        by_filter, attachable = framework.pods_per_node(pod), np.full(len(trial.nodes), math.inf)
+        if by_filter.pop(VOLUME_LIMITS, None) is not None:
+            attachable = attachable_copies(trial, trial.template_of(pod))
+        per_node = min(by_filter.values(), default=math.inf)
+        if not per_node or (feasible := framework.feasible(pod))[list(self.failed_nodes)].any():
+            return None
+        request, free = trial.requests_of(pod), trial.allocatable - trial.requested
+        copies = np.maximum(free[:, request > 0] // request[request > 0], 0).min(axis=1) * feasible
+        copies = np.minimum(copies, per_node).astype(np.int64)
+        fits, zeros = int(copies.sum()), np.zeros(len(trial.nodes), np.int64)
+        quota = self.count_admitted(max_copies=min(max_copies, fits + 1)) if self.has_quotas else None
+        bound = quota or Capacity(fits=max_copies, by_node=zeros, codes=zeros - 1, limited=True)
+        if bound.fits <= np.minimum(copies, attachable).sum():
+            return bound
+        if (copies >= attachable)[feasible].any():
+            return None
+        if per_node == 1:
+            _bind_clones(trial, pod, np.flatnonzero(copies).tolist())
+        else:
+            trial.allocatable -= copies[:, None] * request
+            framework = Framework(trial, profile)
+        decision = framework.decide(pod)  # explains what limits the copies once all nodes are full
+        if decision.scheduled:  # the scheduler profile ignores a resource
+            return None
+        reasons, codes = _encode_violations(decision, zeros - 1, self.failed_nodes)
+        return Capacity(fits=fits, by_node=zeros, codes=codes, reasons=reasons)
+
+    def _place_copies(self, trial: ClusterState) -> Capacity:
+        """Schedule copies one by one until one is rejected or ``search.max_copies`` fit."""
+        search, failed_nodes = self.search, self.failed_nodes
+        framework, admission = Framework(trial, replace(search.profile, preemption=False)), Admission(trial)
+        if not self.has_quotas:
+            admission.quotas.clear()
+        by_node, no_codes = np.zeros(len(trial.nodes), np.int64), np.full(len(trial.nodes), -1)
+        is_surviving = trial.pod_active & (trial.pod_node != PENDING) & ~np.isin(trial.pod_node, [*failed_nodes])
+        # only needed for copies with PVCs
+        holders = cache(lambda: VolumeHolders(trial, np.flatnonzero(is_surviving).tolist(), self.held))
+        for number in range(1, search.max_copies + 1):
+            try:
+                rows = self.increment.create(trial, admission, number, self.recount)
+            except AdmissionError as rejection:
+                return Capacity(fits=number - 1, by_node=by_node, codes=no_codes, denial=rejection.denial)
+            chosen_nodes = []
+            for pod in sorted_queue(trial, rows):
+                decision = framework.decide(pod)
+                # a pod that tolerates every taint may get a failed node
+                if not decision.scheduled or decision.node in failed_nodes:
+                    reasons, codes = _encode_violations(decision, no_codes, failed_nodes)
+                    workload = name_in(pod_workload_key(trial, pod))
+                    return Capacity(fits=number - 1, by_node=by_node, codes=codes, reasons=reasons, workload=workload)
+                framework.bind(pod, decision.node)
+                if trial.template_of(pod).claims and holders().take(pod) is not None:
+                    codes = np.where(np.arange(len(no_codes)) == decision.node, 0, no_codes)
+                    return Capacity(fits=number - 1, by_node=by_node, codes=codes, reasons=((MULTI_ATTACH,),))
+                chosen_nodes.append(decision.node)
+            np.add.at(by_node, chosen_nodes, 1)
+        return Capacity(fits=search.max_copies, by_node=by_node, codes=no_codes, limited=True)
 
 
 def _bind_clones(trial: ClusterState, pod: int, nodes: list[int]) -> None:
@@ -493,49 +502,6 @@ def _bind_clones(trial: ClusterState, pod: int, nodes: list[int]) -> None:
     trial.copy_pods_from(trial, np.full(len(nodes), pod), [int(trial.pod_template[pod])] * len(nodes))
     if nodes:
         trial.bind_all(list(range(first, first + len(nodes))), nodes)
-
-
-def _place_copies(
-    trial: ClusterState,
-    increment: Increment,
-    recount: RequestRewriter,
-    search: SearchOptions,
-    failed_nodes: Collection[int],
-    held: Mapping[str, int] | None,
-) -> Capacity:
-    """Schedule copies of *increment* one by one until one is rejected or ``search.max_copies`` fit.
-
-    Return how many fit and what stops the next. *trial* is modified. *recount* has rewritten its requests to the
-    measure in use, such as limits or usage, and does so for the copies. No copy goes to *failed_nodes*, and *held* maps
-    the volumes still attached there to their nodes.
-    """
-    framework, admission = Framework(trial, replace(search.profile, preemption=False)), Admission(trial)
-    if not (search.quotas and recount.measure.is_enforced):
-        admission.quotas.clear()  # quotas only count the configured requests and limits
-    by_node, no_codes = np.zeros(len(trial.nodes), np.int64), np.full(len(trial.nodes), -1)
-    is_surviving = trial.pod_active & (trial.pod_node != PENDING) & ~np.isin(trial.pod_node, [*failed_nodes])
-    # only needed for copies with PVCs
-    holders = cache(lambda: VolumeHolders(trial, np.flatnonzero(is_surviving).tolist(), held))
-    for number in range(1, search.max_copies + 1):
-        try:
-            rows = increment.create(trial, admission, number, recount)
-        except AdmissionError as rejection:
-            return Capacity(fits=number - 1, by_node=by_node, codes=no_codes, denial=rejection.denial)
-        chosen_nodes = []
-        for pod in sorted_queue(trial, rows):
-            decision = framework.decide(pod)
-            # a pod that tolerates every taint may get a failed node
-            if not decision.scheduled or decision.node in failed_nodes:
-                reasons, codes = _encode_violations(decision, no_codes, failed_nodes)
-                workload = name_in(pod_workload_key(trial, pod))
-                return Capacity(fits=number - 1, by_node=by_node, codes=codes, reasons=reasons, workload=workload)
-            framework.bind(pod, decision.node)
-            if trial.template_of(pod).claims and holders().take(pod) is not None:
-                codes = np.where(np.arange(len(no_codes)) == decision.node, 0, no_codes)
-                return Capacity(fits=number - 1, by_node=by_node, codes=codes, reasons=((MULTI_ATTACH,),))
-            chosen_nodes.append(decision.node)
-        np.add.at(by_node, chosen_nodes, 1)
-    return Capacity(fits=search.max_copies, by_node=by_node, codes=no_codes, limited=True)
 
 
 def _encode_violations(

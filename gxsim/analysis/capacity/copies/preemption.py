@@ -4,11 +4,10 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from gxsim.analysis.fit.placement.increments import Increment
+from gxsim.analysis.fit.placement.increments import Increment, admitted_templates
 from gxsim.analysis.fit.placement.resource_measures import REQUESTS, RequestRewriter
 from gxsim.analysis.fit.placer import recreate
-from gxsim.kube.controllers.admission.admission import Admission, AdmissionError
-from gxsim.kube.scheduler import SchedulerProfile, trial_state
+from gxsim.kube.scheduler import SchedulerProfile
 from gxsim.kube.state import PENDING, ClusterState
 from gxsim.model.k8s.node import HOSTNAME
 from gxsim.model.k8s.pod import PodTemplate
@@ -31,18 +30,6 @@ def evict_preemptible_pods(state: ClusterState, increment: Increment, profile: S
     for pod in np.flatnonzero(is_victim).tolist():
         recreate(trial, pod)
     return trial
-
-
-def admitted_templates(state: ClusterState, increment: Increment, recount: RequestRewriter) -> list[PodTemplate]:
-    """Return the pod templates of one copy of *increment* after admission, or an empty list if it is rejected."""
-    trial = trial_state(state)
-    admission = Admission(trial)
-    admission.quotas.clear()
-    try:
-        pods = increment.create(trial, admission, 1, recount)
-    except AdmissionError:
-        return []
-    return [trial.templates[row] for row in np.unique(trial.pod_template[pods]).tolist()]
 
 
 def _can_preempt(preemptors: Sequence[PodTemplate], victim: PodTemplate) -> bool:

@@ -50,8 +50,8 @@ def measure_quality(
     metrics: dict[str, float] = {
         "nodes": int(np.count_nonzero(state.node_exists)),
         "pods": int(np.count_nonzero(state.pod_active)),
-        "pending": int(np.count_nonzero(state.pod_active & (state.pod_node == PENDING))),
-        "refused": sum(row.missing for row in placed.refused().records()),
+        "pending": len(state.pending_pods()),
+        "refused": placed.count_rejected(),
         **_utilisation_metrics(state),
         "fragmentation_percent": fragmentation_percent(state),
         "memory_fragmentation_percent": fragmentation_percent(state, MEMORY),
@@ -59,9 +59,7 @@ def measure_quality(
         "spread_violations": sum(skew > constraint.max_skew for _, constraint, skew in measure_skews(state)),
         "replicas_together": _count_colocated_replicas(state),
         "on_one_node": _count_single_node_workloads(state),
-        "guarded": sum(
-            _has_hard_spread_rule(state.template_of(pod)) for pod in np.flatnonzero(state.pod_active).tolist()
-        ),
+        "guarded": sum(_has_hard_spread_rule(state.templates[row]) for row in state.pod_template[state.pod_active]),
         **survival,
     }
     groups = quorum_tolerance(state, placed.case.model)
@@ -123,16 +121,11 @@ def _stranded_percent(state: ClusterState, pods: NDArray[np.intp], resource: int
 
 
 def _count_colocated_replicas(state: ClusterState) -> int:
-    """Count the pods that share a node with an earlier replica of their workload.
-
-    DaemonSet and bare pods are excluded.
-    """
-    replicas_per_node: Counter[tuple[str, str, int]] = Counter()
-    for pod in np.flatnonzero(state.pod_active & (state.pod_node != PENDING) & (state.pod_owner != NO_OWNER)).tolist():
-        if state.owners[state.pod_owner[pod]].kind != "DaemonSet":
-            namespace = state.template_of(pod).namespace
-            replicas_per_node[namespace, owner_name(state, pod), int(state.pod_node[pod])] += 1
-    return sum(count - 1 for count in replicas_per_node.values())
+    """Count the pods that share a node with an earlier replica of their workload, except DaemonSet and bare pods."""
+    owned = (pod for pod in state.bound_pods().tolist() if state.pod_owner[pod] != NO_OWNER)
+    pods = [pod for pod in owned if state.owners[state.pod_owner[pod]].kind != "DaemonSet"]
+    places = {(state.template_of(pod).namespace, owner_name(state, pod), int(state.pod_node[pod])) for pod in pods}
+    return len(pods) - len(places)
 
 
 def _count_single_node_workloads(state: ClusterState) -> int:
@@ -145,10 +138,8 @@ def _count_single_node_workloads(state: ClusterState) -> int:
 
 def _has_hard_spread_rule(template: PodTemplate) -> bool:
     """Return True if *template* has a required anti-affinity or a DoNotSchedule topology spread constraint."""
-    spreads = template.topology_spread_constraints
-    return bool(template.pod_anti_affinity.required) or any(
-        spread.when_unsatisfiable == "DoNotSchedule" for spread in spreads
-    )
+    is_spread = any(rule.when_unsatisfiable == "DoNotSchedule" for rule in template.topology_spread_constraints)
+    return is_spread or bool(template.pod_anti_affinity.required)
 
 
 def _measure_resilience(

@@ -199,9 +199,8 @@ def find_workload(state: ClusterState, name: str) -> int:
 
     Raises ScenarioError if there is no such workload.
     """
-    known = [
-        target for target in list_targets(state) if target.owners and state.owners[target.owners[0]].parent == NO_OWNER
-    ]
+    owned = (target for target in list_targets(state) if target.owners)
+    known = [target for target in owned if state.owners[target.owners[0]].parent == NO_OWNER]
     target = match_one(name, known)
     if target is None:
         names = [target.qualified_name for target in known]
@@ -221,11 +220,10 @@ def build_tenant_increment(cluster: Cluster, state: ClusterState, *, quotas: boo
     Here *cluster* holds only the tenant's objects, and *state* supplies the namespace names that are already in use. If
     *quotas* is False, the tenant's ResourceQuotas are ignored.
     """
-    namespaces = sorted(
-        {workload.namespace for workload in cluster.workloads} | {pod.template.namespace for pod in cluster.pods}
-    )
+    namespaces = {workload.namespace for workload in cluster.workloads}
+    namespaces |= {pod.template.namespace for pod in cluster.pods}
     taken = frozenset(state.cluster.namespaces) | {template.namespace for template in state.templates}
-    return Tenant(name=f"tenant {', '.join(namespaces)}", cluster=cluster, taken=frozenset(taken), quotas=quotas)
+    return Tenant(name=f"tenant {', '.join(sorted(namespaces))}", cluster=cluster, taken=taken, quotas=quotas)
 
 
 def extract_tenant(placed: Placed, namespaces: Sequence[str]) -> tuple[Cluster, Note]:
@@ -242,10 +240,8 @@ def extract_tenant(placed: Placed, namespaces: Sequence[str]) -> tuple[Cluster, 
         raise ScenarioError(Argument("tenant", absent), f"{problem}; {suggest_name(absent, known)}")
     workloads = [workload for workload in workloads if workload.namespace in namespaces]
     pods = [_unbound(pod) for pod in pods if pod.template.namespace in namespaces]
-    templates = [
-        *(workload.template for workload in workloads for _ in range(workload.replicas)),
-        *(pod.template for pod in pods),
-    ]
+    templates = [workload.template for workload in workloads for _ in range(workload.replicas)]
+    templates += [pod.template for pod in pods]
     used = {key for template in templates for key in template.claim_keys}
     # includes PVCs that are only known from their pods
     pvcs = (pvc for pvc in state.storage.claims.values() if pvc.key in used)
@@ -286,9 +282,8 @@ def _find_long_running(state: ClusterState) -> tuple[list[Workload], list[Pod]]:
         if owner.kind not in EXCLUDED_KINDS and owner.full_key in given and owner.replicas:
             template = apply_webhook_mutations(state, row, owner.workload.template)  # includes injected sidecars
             workloads.append(replace(owner.workload, template=template, replicas=owner.replicas, uid=""))
-    others = sorted(
-        pod for owner_pods in rows.values() for pod in owner_pods if state.pod_active[pod] and not state.pod_static[pod]
-    )
+    is_copied = state.pod_active & ~state.pod_static
+    others = sorted(pod for owner_pods in rows.values() for pod in owner_pods if is_copied[pod])
     return workloads, [Pod(name=state.pod_names[pod], template=state.template_of(pod)) for pod in others]
 
 

@@ -9,7 +9,6 @@ from bisect import bisect_right
 from collections.abc import Collection, Mapping
 from dataclasses import replace
 from functools import cached_property
-from typing import TYPE_CHECKING
 
 from gxsim.analysis.base.assumed_load import find_assumed_load
 from gxsim.analysis.base.runs.failures import Failure, FailureKind, fail_nodes, node_failures, zone_failures
@@ -60,10 +59,11 @@ from gxsim.kube.state import ClusterState
 from gxsim.model.base.notes import ASSUMED, NO_EFFECT, UNKNOWN, Gap, GapReason, NoGap, Note
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.simulation.results.overloads import Resource, Shortage
+lazy from gxsim.analysis.failures.targets.exceptions import ExceptionTracker
+lazy from gxsim.analysis.failures.targets.suite import Suite
+lazy from gxsim.analysis.questions.latency.highest_load import LoadSearch, ObjectiveLimit
+lazy from gxsim.analysis.questions.latency.objectives import ObjectiveMeter
 
-if TYPE_CHECKING:
-    from gxsim.analysis.failures.targets.suite import Suite
-    from gxsim.analysis.questions.latency.highest_load import ObjectiveLimit
 RUNS_PER_FACTOR = 3  # the change of load, the baseline and the failure
 
 
@@ -125,10 +125,6 @@ def find_load_limits(
 
 def _find_objective_limits(placed: Placed, load: LoadLimits, suite: Suite) -> list[ObjectiveLimit]:
     """Search for each objective up to the first overload with all nodes up, or just beyond it."""
-    from gxsim.analysis.failures.targets.exceptions import ExceptionTracker
-    from gxsim.analysis.questions.latency.highest_load import LoadSearch  # start-up time
-    from gxsim.analysis.questions.latency.objectives import ObjectiveMeter
-
     search = LoadSearch(ObjectiveMeter(placed.case, placed.state, exceptions=ExceptionTracker(suite)), load.scope)
     factors = FACTORS[: FACTORS.index(load.limits[NOW].factor) + 2]
     return [search.find_limit(objective, factors) for objective in suite.objectives]
@@ -170,12 +166,8 @@ def _narrow_gap(note: Note, limiting: set[ObjectRef]) -> Note:
     """Keep the gap of *note* only for the *limiting* workloads. The others carry the load even if they do not scale."""
     if note.gap and (objects := tuple(sorted(limiting.intersection(note.gap.objects)))):
         return replace(note, gap=replace(note.gap, objects=objects))
-    return replace(
-        note,
-        gap=None,
-        no_gap=note.no_gap or NoGap.PESSIMISTIC,
-        first=note.gap is not None or note.category == NO_EFFECT,
-    )
+    is_first = note.gap is not None or note.category == NO_EFFECT
+    return replace(note, gap=None, no_gap=note.no_gap or NoGap.PESSIMISTIC, first=is_first)
 
 
 def confirm_load_limits(
@@ -276,9 +268,8 @@ class _LoadedRuns:
             if impact.name not in self._following:
                 continue
             if impact.effect is Effect.OUT_OF_MEMORY:
-                ranked.append(
-                    (math.inf, OverloadedWorkload(impact.object, Shortage(impact.object, Resource.NODE_MEMORY)))
-                )
+                cause = Shortage(impact.object, Resource.NODE_MEMORY)
+                ranked.append((math.inf, OverloadedWorkload(impact.object, cause)))
             elif impact.is_overload and (impact.is_permanent or not is_sustained):
                 overload = impact.payload_as(Overloaded).overload
                 ranked.append((overload.saturation, OverloadedWorkload(overload.cause.object, overload.cause)))

@@ -17,7 +17,7 @@ from numpy.typing import NDArray
 
 from gxsim.analysis.base.runs.parallel import Nodes
 from gxsim.analysis.fit.checker import FitChecker
-from gxsim.analysis.fit.displaced_pods import is_pinned_to_nodes, is_reschedulable
+from gxsim.analysis.fit.displaced_pods import is_pinned_to_nodes, list_reschedulable_pods
 from gxsim.analysis.fit.outcomes import Rescheduling, state_for_autoscalers
 from gxsim.analysis.fit.utilisation.meter import TODAY, LoadMeter
 from gxsim.analysis.fit.utilisation.table import Load, Pods, Utilisation
@@ -29,7 +29,6 @@ from gxsim.kube.node_pools.scale_up import PlannedNode, can_trigger_scale_up, pl
 from gxsim.kube.scheduler import SchedulerProfile, trial_state
 from gxsim.kube.state import CPU, PENDING, READY, ClusterState, pod_top_owners
 from gxsim.kube.state.node_pools import NO_NODE, Launch, PoolActivity
-from gxsim.kube.state.selection import pods_on_nodes
 from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.node_pool import PoolRefusal, RefusalCause
 from gxsim.model.spec.model import Model
@@ -214,8 +213,7 @@ class LoadPlacer:
     def _reschedule(self, placement: LoadPlacement, failed_nodes: Nodes, *, is_zone: bool) -> LoadPlacement:
         """Return *placement* after *failed_nodes* have failed and their pods have been replaced where possible."""
         before, cpu = placement.cpu.state, placement.cpu
-        moving = [pod for pod in pods_on_nodes(before, failed_nodes) if is_reschedulable(before, pod, failed_nodes)]
-        rescheduled = self._schedule(before, failed_nodes, moving)
+        rescheduled = self._schedule(before, failed_nodes, list_reschedulable_pods(before, failed_nodes))
         after, new, count = rescheduled.state, self._plan_nodes(rescheduled), len(placement.nodes)
         survivors = placement.without(failed_nodes).nodes
         nodes = np.where(after.pod_active[:count], survivors, PENDING)
@@ -235,12 +233,11 @@ class LoadPlacer:
         pending = {int(cpu.rows[pod]): _explain_pending(why) for pod, why in refusals.items() if pod not in stranded}
         competitors = set(before.pod_template[survivors != placement.nodes].tolist())
         is_contested = placement.is_contested or (len(competitors) > 1 and bool(pending))
-        stops = {**placement.stops, **pending}
         return replace(
             placement,
             meter=placement.meter.with_nodes(new.nodes) if new.nodes else placement.meter,
             nodes=nodes,
-            stops=stops,
+            stops={**placement.stops, **pending},
             stranded=stranded,
             is_contested=is_contested,
             failed_nodes=failed_nodes,

@@ -1,6 +1,5 @@
 """Compare each workload's requests with its usage, and suggest which requests to raise or lower."""
 
-from collections import defaultdict
 from collections.abc import Sequence
 from typing import Annotated
 
@@ -12,6 +11,7 @@ from gxsim.kube.state import CPU, MEMORY, ClusterState, pod_workload_key
 from gxsim.kube.state.usage import PodUsage
 from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.k8s.metrics import Usage
+from gxsim.util.grouping import group_by
 
 # Assumed thresholds. No advice is given for a smaller difference over all pods of a workload, or for a request of at
 # most twice the usage.
@@ -60,14 +60,10 @@ REQUESTS_AND_USAGE = TableSchema.of(UsageAdviceRow, "usage", given_by=("gxsim he
 
 def request_advice(state: ClusterState, configured: Sequence[Usage]) -> Table[UsageAdviceRow]:
     """Build the ``usage`` table, with a row for each workload whose usage is measured or *configured* in a Model."""
-    usage, by_workload = LoadedUsage(configured), defaultdict[str, list[int]](list)
-    for pod in np.flatnonzero(state.pod_active & state.pod_running).tolist():
-        by_workload[pod_workload_key(state, pod)].append(pod)
-    rows = [
-        _build_usage_row(state, usage, name, pods)
-        for name, pods in by_workload.items()
-        if usage.for_workload(state, name)
-    ]
+    usage, running = LoadedUsage(configured), np.flatnonzero(state.pod_active & state.pod_running).tolist()
+    by_workload = group_by(running, lambda pod: pod_workload_key(state, pod))
+    known = [name for name in by_workload if usage.for_workload(state, name)]
+    rows = [_build_usage_row(state, usage, name, by_workload[name]) for name in known]
     allocatable = np.maximum(state.allocatable[state.node_exists].sum(axis=0), 1)
 
     def rank(row: UsageAdviceRow) -> tuple[bool, float, str]:

@@ -245,16 +245,13 @@ def _build_step(resize: Resize) -> WorkloadFixes:
     if has_unsafe_surge(workload):
         changes.append(ValueChange(ref, "strategy", workload.update_strategy, "Recreate"))
     target = ObjectTarget(kind=workload.kind, name=workload.name, namespace=workload.namespace)
-    return WorkloadFixes(
-        target, (), (requests_patch(workload, requests, ("Fix: right-size requests",)),), tuple(changes)
-    )
+    patch = requests_patch(workload, requests, ("Fix: right-size requests",))
+    return WorkloadFixes(target, (), (patch,), tuple(changes))
 
 
 def _build_request_row(resize: Resize) -> NewRequestRow:
-    has_history = resize.row.p95_cpu_milli is not None
-    return NewRequestRow(
-        **_describe_change(resize), peak_memory_bytes=resize.row.peak_memory_bytes, has_history=has_history
-    )
+    peak_bytes, has_history = resize.row.peak_memory_bytes, resize.row.p95_cpu_milli is not None
+    return NewRequestRow(**_describe_change(resize), peak_memory_bytes=peak_bytes, has_history=has_history)
 
 
 def _build_decision_row(decision: Resize) -> RequestDecisionRow:

@@ -9,6 +9,7 @@ from gxsim.kube.apiserver.quota import parse_quota
 from gxsim.loader.case import Case
 from gxsim.loader.snapshot.missing_nodes import FINISHED
 from gxsim.model.k8s.cluster import Cluster, Workload
+from gxsim.util.grouping import group_by
 from gxsim.util.nested_fields import text_at
 
 
@@ -34,9 +35,8 @@ def without_finished_jobs(case: Case) -> Case:
 def _list_counting_namespaces(cluster: Cluster) -> Iterator[str]:
     """Yield the namespaces in which a quota counts finished pods or Jobs, and is near enough its limit to matter."""
     # So many further objects let every pod be replaced at once, with every HPA at its maximum.
-    ample = sum(pod.phase not in FINISHED for pod in cluster.pods) + sum(
-        hpa.max_replicas for hpa in cluster.autoscalers
-    )
+    ample = sum(pod.phase not in FINISHED for pod in cluster.pods)
+    ample += sum(hpa.max_replicas for hpa in cluster.autoscalers)
     counts = {
         "count/pods": Counter(pod.template.namespace for pod in cluster.pods),
         "count/jobs.batch": Counter(job.namespace for job in cluster.workloads if job.kind == "Job"),
@@ -52,10 +52,7 @@ def _select_history(cluster: Cluster, finished: Iterable[Workload]) -> set[Key]:
     pod_run_s = defaultdict[Key | None, float](float)
     for pod in cluster.pods:
         pod_run_s[pod.owner_key] = max(pod_run_s[pod.owner_key], pod.ran_s or 0.0)
-    histories = defaultdict[Key, list[Workload]](list)
-    for job in finished:
-        if job.owner_key:
-            histories[job.owner_key].append(job)
+    histories = group_by((job for job in finished if job.owner_key), lambda job: job.owner_key)
     kept = set()
     for history in histories.values():
         kept.add(max(history, key=lambda job: job.created_unix_s or 0.0).full_key)

@@ -2,6 +2,11 @@
 
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
+lazy from gxsim.analysis.capacity.changes import daemon_sets_first
+lazy from gxsim.analysis.capacity.reserves import NO_RESERVES, Reserves
+lazy from gxsim.analysis.capacity.sizing.problem import SizingProblem
+lazy from gxsim.analysis.failures.targets.suite import resolve_suite
+lazy from gxsim.analysis.fit.sampling import FailureTolerance
 
 MAX_PODS = 200  # Beyond this, the search is too dear for a default screen, and the fix keeps its own nodes.
 
@@ -16,13 +21,6 @@ def size_for_node_failure(
     """
     if pods > MAX_PODS and today is None:  # Only this search lets the pods of growth spread over the new nodes.
         return []
-    # Most runs need no node, so these are imported late.
-    from gxsim.analysis.capacity.changes import daemon_sets_first
-    from gxsim.analysis.capacity.reserves import NO_RESERVES, Reserves
-    from gxsim.analysis.capacity.sizing.problem import SizingProblem
-    from gxsim.analysis.failures.targets.suite import resolve_suite
-    from gxsim.analysis.fit.sampling import FailureTolerance
-
     reserves = Reserves.from_suite(resolve_suite(case, None)) if with_reserves else NO_RESERVES
     try:
         problem = SizingProblem(daemon_sets_first(case), (), None, new_nodes=False, reserves=reserves, today=today)

@@ -42,6 +42,8 @@ from gxsim.simulation.results.overloads import Bottleneck, Shortage
 from gxsim.simulation.results.replay import USAGE_GAPS
 from gxsim.util.units import counted, human_duration, listed
 lazy from gxsim.analysis.failures.targets.assessment import judge_disks, needs_run
+lazy from gxsim.analysis.questions.drain.targets import judge_upgrade
+lazy from gxsim.analysis.questions.scenario.replay import replay
 
 # Assumed: on other nodes, a violation that exists today may last this much longer through timing alone.
 OTHER_NODES_NOISE = Tolerance(120.0)
@@ -243,9 +245,8 @@ class CheckedCluster:
             violations += _find_violations(situation, judgements, damage.failure.name)
         simulated, proven = sum(d.is_simulated for d in damages), sum(d.is_proven for d in damages)
         unknown = len(damages) - simulated - proven
-        return Check(
-            situation, violations, simulated, proven, unknown, doubt=CheckDoubt.NOT_SIMULATED if unknown else None
-        )
+        doubt = CheckDoubt.NOT_SIMULATED if unknown else None
+        return Check(situation, violations, simulated, proven, unknown, doubt=doubt)
 
     def _list_failures(self, situation: Situation, survive: FailureTolerance) -> list[Failure]:
         if situation is Situation.ZONE:
@@ -279,8 +280,6 @@ class CheckedCluster:
 
     @cached_property
     def _in_upgrade(self) -> Check:
-        from gxsim.analysis.questions.drain.targets import judge_upgrade  # start-up time
-
         upgrade = judge_upgrade(self.peak.case, self.judge)
         violations = [*_find_violations(Situation.DRAIN, upgrade.judgements)]
         if upgrade.is_incomplete:
@@ -289,8 +288,6 @@ class CheckedCluster:
 
     @cached_property
     def _in_replay(self) -> Check:
-        from gxsim.analysis.questions.scenario.replay import replay  # start-up time
-
         case = replace(self.case, scenario=replace(self.case.scenario, faults=(), expect=()))
         result = replay(prepare_replay(case, self._period))
         check = Check(Situation.REPLAY, [*_find_violations(Situation.REPLAY, self.judge.judge(result.impacts, None))])
@@ -382,16 +379,13 @@ class SavingsVerifier:
         if not check.violations:
             return []
         permanent = {violation.impact.object for violation in check.violations if violation.impact.is_permanent}
-        before = [
-            violation.impact for violation in self.today.check(check.situation, survive, timed=permanent).violations
-        ]
+        today = self.today.check(check.situation, survive, timed=permanent)
         # A pod that crashes today is simulated as healthy once it is replaced, and only so can fail.
         is_failure = check.situation in (Situation.NODE, Situation.NODES, Situation.ZONE)
         down_now = {impact.name for impact in self.today.ongoing_outages} if is_failure else ()
+        before = SweepImpacts([violation.impact for violation in today.violations], down_now=down_now)
         after = SweepImpacts([violation.impact for violation in check.violations])
-        regressions = compare_sweeps(
-            SweepImpacts(before, down_now=down_now), after, OTHER_NODES_NOISE, [Exemption.DOWN_ALREADY]
-        )
+        regressions = compare_sweeps(before, after, OTHER_NODES_NOISE, [Exemption.DOWN_ALREADY])
         worse = sorted((regression.after for regression in regressions), key=lambda impact: -impact.verdict)
         return [violation for impact in worse for violation in check.violations if violation.impact is impact]
 

@@ -57,10 +57,9 @@ def locate_denial(cluster: Cluster, denial: Denial, workload: Key, template: Pod
         return ObjectField((kind, namespace, denial.rule_name), (*path, *denial.resources[:1]))
     if denial.rule == TERMINATING:
         return ObjectField(("Namespace", "", namespace), ("metadata", "deletionTimestamp"))
-    if denial.rule == WEBHOOK and (
-        webhook := next((hook for hook in cluster.fail_closed_webhooks if hook.name == denial.rule_name), None)
-    ):
-        return ObjectField((webhook.kind, "", webhook.configuration), ("webhooks",))
+    for webhook in cluster.fail_closed_webhooks if denial.rule == WEBHOOK else ():
+        if webhook.name == denial.rule_name:
+            return ObjectField((webhook.kind, "", webhook.configuration), ("webhooks",))
     if denial.rule == POD_SECURITY and template is not None:
         observed = cluster.pod_security.get(namespace, NO_OBSERVATIONS)
         if violations := remaining_violations(template, enforced_standard(cluster, namespace), observed, workload):

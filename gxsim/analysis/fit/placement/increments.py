@@ -16,6 +16,7 @@ from gxsim.kube.controllers.volume.immediate_claims import bind_immediately
 from gxsim.kube.controllers.workloads.cron_job import build_job
 from gxsim.kube.controllers.workloads.missing_pods import missing_pods, next_pod
 from gxsim.kube.controllers.workloads.replica_set import build_replica_set
+from gxsim.kube.scheduler import trial_state
 from gxsim.kube.state import NO_OWNER, ClusterState, Owner
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.k8s.cluster import Claim, Cluster, Workload
@@ -34,7 +35,7 @@ class Increment(Protocol):
     def create(self, state: ClusterState, admission: Admission, number: int, recount: RequestRewriter) -> list[int]:
         """Create the pods of copy *number* (from 1) in *state*, and return their indices. The pods are still Pending.
 
-        Raises Refused if admission rejects one, for example because a quota is used up.
+        Raises AdmissionError if admission rejects one, for example because a quota is used up.
         """
         ...
 
@@ -55,11 +56,8 @@ class PodIncrement(Struct, frozen=True, kw_only=True):
         for pvc in self.claims:
             _ensure_pvc(state, admission, pvc)
         template = recount.template(state, self.single, f"{self.single.namespace}/{self.name}")
-        return [
-            _provision_ephemeral_volumes(
-                state, admission, admission.create_pod(state, f"{self.name}-{number}", template, now=0.0)
-            )
-        ]
+        pod = admission.create_pod(state, f"{self.name}-{number}", template, now=0.0)
+        return [_provision_ephemeral_volumes(state, admission, pod)]
 
 
 class ReplicaIncrement(Struct, frozen=True, kw_only=True):
@@ -79,9 +77,8 @@ class ReplicaIncrement(Struct, frozen=True, kw_only=True):
         """Create the Pending pod of the workload's extra replica *number* (from 1), and return its index in a list."""
         key, owner = (self.kind, self.namespace, self.workload), self.maker
         if owner == NO_OWNER:
-            owner = find_pod_creators(state)[
-                next(row for row, owner in enumerate(state.owners) if owner.full_key == key)
-            ]
+            row = next(row for row, candidate in enumerate(state.owners) if candidate.full_key == key)
+            owner = find_pod_creators(state)[row]
         controller = state.owners[owner]
         highest = (controller.ordinals or [controller.workload.first_ordinal - 1])[-1]
         pod = next_pod(state, owner, highest + number if controller.kind == "StatefulSet" else -1)
@@ -106,6 +103,18 @@ class StatefulSetIncrement(Struct, frozen=True, kw_only=True):
         owner = next(rows, None)
         pod = next_pod(state, state.add_owner(Owner.from_workload(workload)) if owner is None else owner, number - 1)
         return [_create_pod(state, admission, pod, recount, self.workload.key)]
+
+
+def admitted_templates(state: ClusterState, increment: Increment, recount: RequestRewriter) -> list[PodTemplate]:
+    """Return the pod templates of one copy of *increment* after admission, or none if it is rejected. Ignore quotas."""
+    trial = trial_state(state)
+    admission = Admission(trial)
+    admission.quotas.clear()
+    try:
+        pods = increment.create(trial, admission, 1, recount)
+    except AdmissionError:
+        return []
+    return [trial.templates[row] for row in sorted(set(trial.pod_template[pods].tolist()))]
 
 
 def find_pod_creators(state: ClusterState) -> list[int]:
@@ -152,9 +161,8 @@ class Tenant:
             rows += _create_workload_pods(state, admission, _move_workload(workload, names), recount, workload.key)
         for pod in self.cluster.pods:
             template = recount.template(state, _move_template(pod.template, names), pod.key)
-            rows.append(
-                _provision_ephemeral_volumes(state, admission, admission.create_pod(state, pod.name, template, now=0.0))
-            )
+            row = admission.create_pod(state, pod.name, template, now=0.0)
+            rows.append(_provision_ephemeral_volumes(state, admission, row))
         return rows
 
     def notes(self) -> Iterator[Note]:
@@ -176,9 +184,8 @@ class Tenant:
 
     def _namespaces(self) -> set[str]:
         """The names of all namespaces that the tenant defines or has objects in."""
-        named = {workload.namespace for workload in self.cluster.workloads} | {
-            pod.template.namespace for pod in self.cluster.pods
-        }
+        named = {workload.namespace for workload in self.cluster.workloads}
+        named |= {pod.template.namespace for pod in self.cluster.pods}
         quotas = {quota["metadata"].get("namespace") or "default" for quota in self.cluster.quotas}
         return named | quotas | {pvc.namespace for pvc in self.cluster.claims} | set(self.cluster.namespaces)
 
@@ -190,9 +197,7 @@ class Tenant:
 def _ensure_pvc(state: ClusterState, admission: Admission, pvc: Claim) -> None:
     """Create *pvc* unless it exists, using the default StorageClass if it names none."""
     if pvc.key not in state.storage.claims:
-        default = next(
-            (storage_class.name for storage_class in state.cluster.storage_classes if storage_class.default), None
-        )
+        default = next((entry.name for entry in state.cluster.storage_classes if entry.default), None)
         admission.create_claim(state, replace(pvc, storage_class=pvc.storage_class or default))
 
 
@@ -209,7 +214,7 @@ def _create_workload_pods(
 
 
 def _create_pod(state: ClusterState, admission: Admission, pod: NewPod, recount: RequestRewriter, workload: str) -> int:
-    """Create *pod* and its PVCs, and return its index. Raises Refused if admission rejects it.
+    """Create *pod* and its PVCs, and return its index. Raises AdmissionError.
 
     *recount* replaces the pod's requests with the chosen measure, such as the limits or usage of *workload*
     (``namespace/name``).
@@ -226,7 +231,7 @@ def _create_pod(state: ClusterState, admission: Admission, pod: NewPod, recount:
 def _provision_ephemeral_volumes(state: ClusterState, admission: Admission, pod: int) -> int:
     """Create the PVCs of the ephemeral volumes of *pod*, bind those with Immediate binding, and return *pod*.
 
-    Raises Refused if admission rejects a PVC.
+    Raises AdmissionError if admission rejects a PVC.
     """
     if state.template_of(pod).ephemeral_claims:
         if rejected := admission.create_missing_claims(state, pod, 0.0):

@@ -425,8 +425,7 @@ def volume_table(placed: Placed) -> Table[ListedVolumeRow]:
     """Build the ``volumes`` table with the PV and the pods of each PVC."""
     state, users, rows = placed.state, defaultdict[str, list[str]](list), []
     for pod in np.flatnonzero(state.pod_active).tolist():
-        template = state.template_of(pod)
-        for key in template.claim_keys:
+        for key in state.template_of(pod).claim_keys:
             users[key].append(state.pod_key(pod))
     for key, pvc in sorted(state.storage.claims.items()):
         volume = state.storage.volumes.get(pvc.volume)
@@ -450,7 +449,6 @@ def _count_nodes(state: ClusterState, pods: list[int]) -> int:
     return len(set(state.pod_node[pods].tolist()) - {PENDING})
 
 
-# For ``Cluster.NAME``, ``gxsim place --table NAME`` and the reference.
 def quota_table(placed: Placed) -> Table[QuotaLimitRow]:
     """Build the ``quotas`` table, sorted by namespace, quota and resource."""
     state, admission = placed.state, Admission(placed.state)
@@ -460,7 +458,7 @@ def quota_table(placed: Placed) -> Table[QuotaLimitRow]:
         used = admission.quota_usage(state, namespace, 0.0)
         wanted = add_usage(used, rejected.get(namespace, {}))
         for name, quota in sorted(quotas.items()):
-            reported = _read_reported_usage(manifests.get((namespace, name), {}))
+            reported = read_resources(mapping_at(manifests.get((namespace, name), {}), "status", "used"))
             for resource, hard in sorted(quota.hard.items()):
                 rows.append(
                     QuotaLimitRow(
@@ -473,10 +471,6 @@ def quota_table(placed: Placed) -> Table[QuotaLimitRow]:
                     )
                 )
     return QUOTAS.build(rows)
-
-
-def _read_reported_usage(quota: Mapping[str, Any]) -> Quantities:
-    return read_resources(mapping_at(quota, "status", "used"))
 
 
 def _find_amount(resource: str, simulated: Quantities, reported: Quantities) -> float | None:
@@ -572,6 +566,7 @@ def _sample(series: MetricSeries | None, times_s: NDArray[np.float64]) -> NDArra
     return np.interp(times_s, series.times_s.round(), series.values, left=np.nan, right=np.nan)
 
 
+# For ``Cluster.NAME``, ``gxsim place --table NAME`` and the reference.
 CLUSTER_TABLES: Mapping[str, Callable[[Placed], AnyTable]] = {
     "nodes": node_table,
     "workloads": workload_table,

@@ -1,15 +1,13 @@
 """Find the nodes that are nearly out of memory. The kubelet evicts pods there although no node has failed."""
 
-from collections import defaultdict
 from collections.abc import Sequence
 from typing import NamedTuple
 
-import numpy as np
-
 from gxsim.analysis.inputs.gaps.assumed_cluster import has_assumed_nodes
-from gxsim.kube.state import MEMORY, PENDING, ClusterState, pod_workload_key
+from gxsim.kube.state import MEMORY, ClusterState, pod_workload_key
 from gxsim.kube.state.usage import PodUsage, host_usage
 from gxsim.model.spec.model import Model
+from gxsim.util.grouping import group_by
 from gxsim.util.units import human_bytes
 
 NEARLY_FULL = 0.9  # of the memory of a node; chosen, as for a container's limit
@@ -41,11 +39,9 @@ def find_full_nodes(state: ClusterState, model: Model) -> list[FullNode]:
     if has_assumed_nodes(state.cluster):
         return []
     usage, host_bytes = PodUsage(model.usage), host_usage(state, model.host_usage)[:, 1]
-    pods_by_node = defaultdict[int, list[int]](list)
-    for pod in np.flatnonzero(state.pod_active & state.pod_running & (state.pod_node != PENDING)).tolist():
-        pods_by_node[int(state.pod_node[pod])].append(pod)
+    running = [pod for pod in state.bound_pods().tolist() if state.pod_running[pod]]
     full_nodes = []
-    for row, pods in pods_by_node.items():
+    for row, pods in group_by(running, state.pod_node.item).items():
         node = state.nodes[row]
         if allocatable_bytes := node.allocatable.get("memory"):
             used_bytes = usage.peak_memory_bytes(state, pods)

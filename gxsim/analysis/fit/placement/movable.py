@@ -79,9 +79,8 @@ def list_evictable_pods(state: ClusterState, node: int) -> list[int]:
     blockers, images = _MoveBlockers(state, {}, {}), state.records.read(Images)
     pods = (pod for pod in pods_on_nodes(state, [node]) if not images.never_pulled(state.template_of(pod)))
     movable = (pod for pod in pods if not (belongs_to_node(state, pod) or blockers.find(pod)))
-    return [
-        pod for pod in movable if not (host_paths(state, pod) or data_directories(state, pod, empty_dirs(state, pod)))
-    ]
+    stateless = (pod for pod in movable if not host_paths(state, pod))
+    return [pod for pod in stateless if not data_directories(state, pod, empty_dirs(state, pod))]
 
 
 def _find_immovable_pods(state: ClusterState, blockers: _MoveBlockers) -> dict[int, Reason]:
@@ -140,11 +139,8 @@ class _MoveBlockers:
 
     def __init__(self, state: ClusterState, held: Mapping[str, str], pinned: Mapping[int, Reason]):
         self.state, self.held, self.pinned = state, held, pinned
-        running = state.pod_template[state.pod_active & (state.pod_node != PENDING)].tolist()
-        templates = (state.templates[row] for row in running)
-        self._users = Counter(
-            (template.namespace, name) for template in templates for name in template.persistent_claims
-        )
+        templates = map(state.template_of, state.bound_pods().tolist())
+        self._users = Counter((template.namespace, pvc) for template in templates for pvc in template.persistent_claims)
 
     def find(self, pod: int) -> Reason | None:
         """Return why *pod* cannot be moved or, if it is Pending, scheduled. Return None if it can."""

@@ -123,9 +123,8 @@ class Placed(CommandResult):
 
     def waiting_in(self, namespace: str) -> int:
         """Count the Pending or rejected pods in *namespace*, or in all namespaces if it is empty."""
-        pending = np.flatnonzero(self.state.pod_active & (self.state.pod_node == PENDING)).tolist()
-        rejected = self.count_rejected(namespace)
-        return sum(is_in_namespace(self.state.pod_key(pod), namespace) for pod in pending) + rejected
+        pending = sum(is_in_namespace(self.state.pod_key(pod), namespace) for pod in self.state.pending_pods())
+        return pending + self.count_rejected(namespace)
 
     def fails_in(self, namespace: str = "") -> bool:
         """Return True if a pod of *namespace* waits, or a node is overfull. ``gxsim place`` then exits with 1."""
@@ -163,7 +162,7 @@ class Placed(CommandResult):
                     pod=state.pod_key(pod),
                     workload=pod_workload_key(state, pod),
                     kind=pod_workload_kind(state, pod),
-                    node=state.nodes[node].name if node != PENDING else "",
+                    node=state.node_name(node),
                     why=(pending_reason(self.framework.decide(pod)) or stopped or "") if node == PENDING else "",
                     terminating=bool(is_terminating[pod]),
                 )
@@ -321,12 +320,8 @@ def place(
     >>> list(placed.nodes().columns["pods"])
     [2, 2, 1]
     """
-    case = resolve_case(
-        paths,
-        LoadOptions(
-            [*as_list(shapes), *as_list(node_shapes)], scheduler, variables, strict=strict, autoscaling=autoscaling
-        ),
-    )
+    shapes = [*as_list(shapes), *as_list(node_shapes)]
+    case = resolve_case(paths, LoadOptions(shapes, scheduler, variables, strict=strict, autoscaling=autoscaling))
     if not (case.cluster.nodes or case.removed.nodes):
         where = case.document.file if case.document else " ".join(case.scenario.manifests)
         raise no_node_error(case, where)

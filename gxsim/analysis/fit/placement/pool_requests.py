@@ -19,6 +19,7 @@ from gxsim.kube.scheduler.plugins.taint_toleration import first_untolerated
 from gxsim.kube.state import READY, ClusterState
 from gxsim.loader.node_pools.membership import Pool, find_pools
 from gxsim.model.spec.suite import Disruption
+from gxsim.util.grouping import group_by
 
 
 class PoolRequests(NamedTuple):
@@ -75,10 +76,7 @@ class PoolMeter:
 
     @cached_property
     def _pods_by_node(self) -> dict[int, list[int]]:
-        pods = defaultdict[int, list[int]](list)
-        for pod in np.flatnonzero(self._state.pod_active).tolist():
-            pods[int(self._state.pod_node[pod])].append(pod)
-        return pods
+        return group_by(np.flatnonzero(self._state.pod_active).tolist(), self._state.pod_node.item)
 
     @cached_property
     def _pending_pods(self) -> dict[tuple[int, ...], list[int]]:
@@ -125,6 +123,5 @@ def measure_cluster(state: ClusterState) -> PoolRequests:
 
 def sum_nodes(state: ClusterState, rows: Sequence[int] | NDArray[np.intp]) -> PoolRequests:
     """Sum the requests on the nodes in *rows*, and their allocatable resources."""
-    return PoolRequests(
-        state.requested.take(rows, axis=0).sum(axis=0), state.allocatable.take(rows, axis=0).sum(axis=0)
-    )
+    requested, allocatable = state.requested.take(rows, axis=0), state.allocatable.take(rows, axis=0)
+    return PoolRequests(requested.sum(axis=0), allocatable.sum(axis=0))

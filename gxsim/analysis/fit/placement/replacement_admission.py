@@ -47,28 +47,20 @@ def find_rejected_replacements(state: ClusterState, *, skip: Container[_Replacem
     """
     if not _has_policies(state):
         return {}
-    admission = Admission(state)
-    denials = {
-        owner: denial
-        for owner, replacement in _replacements_by_owner(state).items()
-        if replacement not in skip
-        and (
-            denial := admission.template_denial(
-                state, with_defaults(replacement.created, replacement.stored, admission.context), owner
-            )
-        )
-    }
+    admission, denials = Admission(state), {}
+    for owner, replacement in _replacements_by_owner(state).items():
+        if replacement not in skip:
+            template = with_defaults(replacement.created, replacement.stored, admission.context)
+            if denial := admission.template_denial(state, template, owner):
+                denials[owner] = denial
     pods = np.flatnonzero(_replaceable_mask(state) & np.isin(state.pod_owner, list(denials)))
     return {pod: denials[int(state.pod_owner[pod])] for pod in pods.tolist()}
 
 
 def find_newly_rejected_replacements(old: ClusterState, new: ClusterState) -> Iterator[RejectedReplacementRow]:
     """Yield a ``REFUSED_REPLACEMENTS`` row for each workload whose pods could be replaced in *old* but not in *new*."""
-    unchanged = (
-        set(_replacements_by_owner(old).values())
-        if _has_policies(new) and _admission_inputs(old) == _admission_inputs(new)
-        else ()
-    )
+    has_same_policies = _has_policies(new) and _admission_inputs(old) == _admission_inputs(new)
+    unchanged = set(_replacements_by_owner(old).values()) if has_same_policies else ()
     rejected = find_rejected_replacements(new, skip=unchanged)
     pods = Counter((_workload_label(new, pod), str(explain_denial(denial))) for pod, denial in rejected.items())
     already_rejected = {_workload_label(old, pod) for pod in (find_rejected_replacements(old) if pods else ())}
@@ -109,9 +101,8 @@ def _replacements_by_owner(state: ClusterState) -> dict[int, _Replacement]:
     replacements = {}
     for owner, pod in dict(zip(state.pod_owner[pods].tolist(), pods.tolist(), strict=True)).items():
         template = state.owners[owner].template
-        replacements[owner] = _Replacement(
-            _workload_label(state, pod), template, apply_webhook_mutations(state, owner, template)
-        )
+        stored = apply_webhook_mutations(state, owner, template)
+        replacements[owner] = _Replacement(_workload_label(state, pod), template, stored)
     return replacements
 
 

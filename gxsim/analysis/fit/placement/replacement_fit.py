@@ -78,11 +78,9 @@ class ReplacementFit:
         """Return why the node in the ``nodeName`` of *template* would reject the pod, or None if it accepts it."""
         node = self._state.node_index.get(template.node_name)
         reason = "there is no such node" if node is None else kubelet_rejection_reason(self._state, template, node)
-        return (
-            SchedulingFailure(f"its nodeName {template.node_name} rejects the pod: {reason}", KUBELET)
-            if reason
-            else None
-        )
+        if not reason:
+            return None
+        return SchedulingFailure(f"its nodeName {template.node_name} rejects the pod: {reason}", KUBELET)
 
     def _check_scheduler(self, pod: int, template: PodTemplate) -> SchedulingFailure | None:
         """Return why the scheduler finds no node for a replacement of *pod*, even by preemption, or None if it does.

@@ -107,7 +107,8 @@ def find_failover_quotas(state: ClusterState, namespace: str, failures: Iterable
 
     The old pods still count, because those of an unreachable node stay Terminating.
     """
-    admission, limits = Admission(state), defaultdict[str, Quantities](dict)
+    admission = Admission(state)
+    limits: RequiredQuotas = {}
     rows = [row for row, owner in enumerate(state.owners) if owner.namespace == namespace and owner.kind != "DaemonSet"]
     pods = np.flatnonzero(state.pod_active & np.isin(state.pod_owner, rows))
     for nodes in failures:
@@ -115,9 +116,8 @@ def find_failover_quotas(state: ClusterState, namespace: str, failures: Iterable
         for pod in pods[np.isin(state.pod_node[pods], list(nodes))].tolist():
             request = add_usage(request, admission.pod_demands(state.template_of(pod)))
         for name, resource, total in _list_exceeded(state, admission, namespace, request):
-            amounts, needed = limits[f"{namespace}/{name}"], round_quota(resource, total)
-            amounts[resource] = max(needed, amounts.get(resource, needed), key=lambda amount: amount.value)
-    return dict(limits)
+            limits = join_quotas(limits, {f"{namespace}/{name}": {resource: round_quota(resource, total)}})
+    return limits
 
 
 def _list_exceeded(

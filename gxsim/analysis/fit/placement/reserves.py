@@ -156,8 +156,7 @@ def _measure_pool(meter: PoolMeter, reserve: Expectation, pool: Pool) -> Reserve
 
 def find_missed_reserves(state: ClusterState, reserves: Iterable[Expectation]) -> list[ReserveLevel]:
     """Return the levels of *state* that miss one of the *reserves*, fullest first."""
-    missed = [level for level in measure_reserves(state, reserves) if level.is_missed]
-    return sorted(missed, key=lambda level: -level.percent)
+    return ReserveCheck(measure_reserves(state, reserves)).missed
 
 
 def find_hidden_pools(state: ClusterState, reserves: Sequence[Expectation]) -> list[ReserveLevel]:

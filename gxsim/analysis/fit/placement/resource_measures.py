@@ -127,9 +127,7 @@ def _disk_amounts(state: ClusterState, template: PodTemplate, workload: str) -> 
         if pvc is None:
             continue
         volume = state.storage.volumes.get(pvc.volume)
-        if volume is None and any(
-            storage_class.name == pvc.storage_class for storage_class in state.cluster.storage_classes
-        ):
+        if volume is None and any(entry.name == pvc.storage_class for entry in state.cluster.storage_classes):
             volume = provisioned_volume(state, pvc, 0)
         total += pvc.size_bytes if volume is not None and len(disk_nodes(state, volume)) == 1 else 0
     return {"ephemeral-storage": total} if total else {}
@@ -273,9 +271,7 @@ def bind_pending_by_measure(
     trial, result, recount = trial_state(state), trial_state(state), RequestRewriter(measure)
     for node, overhead in measure.node_overhead(state).items():
         trial.allocatable[node] = np.maximum(state.allocatable[node] - state.vector(overhead), 0)
-    trial.requested[:] = trial.allocatable - compute_free_resources(
-        state, measure
-    )  # node scores follow the measure too
+    trial.requested[:] = trial.allocatable - compute_free_resources(state, measure)  # so that scores follow it too
     trial.scored_requested[:] = trial.requested[:, [CPU, MEMORY]]
     trial.allocatable[[*failed_nodes]] = 0
     originals = {}
@@ -367,9 +363,7 @@ class MeasuredState:
         return free_amounts
 
     def state_after(self, rescheduled: Rescheduling, moves: PodMoves | None) -> ClusterState:
-        """Return the *rescheduled* state with rewritten requests, like ``RequestRewriter.state`` except for pod
-        indices.
-        """
+        """Return the *rescheduled* state as ``RequestRewriter.state`` would, except for the indices of its pods."""
         before, after = self.state, rescheduled.state
         if self.measure.is_enforced or moves is None:
             return self.recount.state(after)

@@ -1,6 +1,5 @@
 """Tabulate what each pod requests, uses and costs. The node, pod and workload tables are sums over these rows."""
 
-from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from typing import Any
 
@@ -14,6 +13,7 @@ from gxsim.analysis.fit.placement.place import PODS_PLACED, Placed
 from gxsim.kube.demand.workloads import LoadedUsage
 from gxsim.kube.state import CPU, MEMORY, PENDING, ClusterState
 from gxsim.model.base.table import Column, Row, Table, TableSchema
+from gxsim.util.grouping import group_by
 
 Cells = dict[str, Any]
 GIVEN_BY = ("gxsim.cluster",)
@@ -107,9 +107,7 @@ class PodResources:
         indices = {state.pod_key(pod): pod for pod in np.flatnonzero(state.pod_exists).tolist()}
         self.pods = {indices[row.pod]: row for row in placed.pods().records()}
         self.amounts = {pod: self._measure(pod) for pod in self.pods}
-        self.pods_by_node = defaultdict[int, list[int]](list)
-        for pod in self.pods:
-            self.pods_by_node[int(state.pod_node[pod])].append(pod)
+        self.pods_by_node = group_by(self.pods, state.pod_node.item)
 
     def table(self, schema: TableSchema[Row], rows: Sequence[Cells]) -> Table[Row]:
         """Build a table of those cells of *rows* that *schema* declares, with columns for each extended resource."""

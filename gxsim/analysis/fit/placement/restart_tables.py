@@ -36,14 +36,12 @@ def build_not_restartable_table(
     case: Case, state: ClusterState, restarts: RestartChecks, namespace: str = ""
 ) -> Table[NotRestartableRow]:
     """Build the ``not_restartable`` table, restricted to *namespace* if it is given."""
-    pods = sorted(
-        (pod for pod in restarts.obstacles if is_in_namespace(state.pod_key(pod), namespace)), key=state.pod_key
-    )
+    pods = [pod for pod in restarts.obstacles if is_in_namespace(state.pod_key(pod), namespace)]
     if not pods:
         return NOT_RESTARTABLE.build(())
     written, rows = SourceLocations(case), []
     places = {place: written.field_location(*place) for place in {restarts.obstacles[pod].place for pod in pods}}
-    for pod in pods:
+    for pod in sorted(pods, key=state.pod_key):
         obstacle = restarts.obstacles[pod]
         file, _, line = places[obstacle.place].rpartition(":")
         rows.append(

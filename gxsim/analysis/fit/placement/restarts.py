@@ -38,6 +38,7 @@ from gxsim.model.k8s.rbac import Key
 from gxsim.simulation.bootstrap.snapshot import has_no_status
 from gxsim.simulation.reasons.pools import refusal_reason
 from gxsim.simulation.results.pod_reasons import volume_blocker
+from gxsim.util.grouping import group_by
 
 # the stages of a restart, along with KUBELET
 CONTROLLER, ADMISSION, SCHEDULER, VOLUME = "controller", "admission", "scheduler", "volume"
@@ -109,15 +110,12 @@ def check_restarts(
     """
     snapshot_pods, is_running = state.cluster.pods, state.pod_active & (state.pod_phase == PHASE_RUNNING)
     rows = range(len(snapshot_pods)) if pods is None else sorted(pod for pod in pods if pod < len(snapshot_pods))
-    running = [
-        pod
-        for pod in rows
-        if is_running[pod] and snapshot_pods[pod].node_name and not state.node_down[state.pod_node[pod]]
-    ]
+    running = [pod for pod in rows if is_running[pod] and snapshot_pods[pod].node_name]
     running = [pod for pod in running if not _is_manifest_only(snapshot_pods[pod])]
     if include_placement:
         given = is_running & (state.pod_origin == ORIGIN_PLACEMENT) & (state.pod_owner != NO_OWNER)
-        running += [pod for pod in np.flatnonzero(given).tolist() if not state.node_down[state.pod_node[pod]]]
+        running += np.flatnonzero(given).tolist()
+    running = [pod for pod in running if not state.node_down[state.pod_node[pod]]]
     return _RestartChecker(case, state, RestartChecks(running)).check_all() if running else RestartChecks()
 
 
@@ -145,9 +143,7 @@ class _RestartChecker:
         self.new_nodes = NewNodePredictor(state, case.profile)
         self.scheduler_name = case.profile.scheduler_name
         self.claims = {pvc.key for pvc in state.cluster.claims if not pvc.assumed}
-        self.pods_by_owner = defaultdict[int, list[int]](list)
-        for pod in np.flatnonzero(state.pod_exists).tolist():
-            self.pods_by_owner[state.pod_owner.item(pod)].append(pod)
+        self.pods_by_owner = group_by(np.flatnonzero(state.pod_exists).tolist(), state.pod_owner.item)
 
     def check_all(self) -> RestartChecks:
         """Check all running pods.
@@ -171,9 +167,8 @@ class _RestartChecker:
         """Record a warning for a bare pod, unless it is one-off or recreated by an operator."""
         if is_bare(self.state, pod) and not (self._one_off[pod] or self.state.template_of(pod).recreation):
             place = ObjectField(_pod_key(self.state, pod), ("metadata", "ownerReferences"))
-            self.restarts.obstacles[pod] = RestartObstacle(
-                CONTROLLER, "no controller replaces a bare pod", place, stops=False
-            )
+            reason = "no controller replaces a bare pod"
+            self.restarts.obstacles[pod] = RestartObstacle(CONTROLLER, reason, place, stops=False)
 
     def _check_group(self, pods: list[int]) -> None:
         """Check *pods*, which have identical replacements, against admission, scheduler and kubelet in that order.
@@ -195,9 +190,8 @@ class _RestartChecker:
                 unknowns.append(UnknownRequirement("Node", "a node; none of the input fits, and it lacks others"))
                 unplaced = {pod: obstacle for pod, obstacle in unplaced.items() if obstacle.stage != SCHEDULER}
             obstacles |= unplaced
-        if final_obstacle := self._check_container_start(stored, key, pods[0]) or self._find_warning(
-            stored, key, pods[0]
-        ):
+        final_obstacle = self._check_container_start(stored, key, pods[0]) or self._find_warning(stored, key, pods[0])
+        if final_obstacle:
             for pod in admitted:
                 if pod not in obstacles or (final_obstacle.stops and not obstacles[pod].stops):
                     obstacles[pod] = final_obstacle
@@ -225,10 +219,8 @@ class _RestartChecker:
         *stored* is the replacement's template after mutating admission, and *key* identifies the workload.
         """
         state, by_template = self.state, dict[int, Denial | None]()
-        pvc_denial, observed_denial = (
-            self._check_pvc_admission(replacement),
-            find_recorded_denial(state, replacement.owner),
-        )
+        pvc_denial = self._check_pvc_admission(replacement)
+        observed_denial = find_recorded_denial(state, replacement.owner)
         orphan_denial = find_orphaned_webhook_denial(self.cluster, stored)
         webhooks = [
             (webhook, ready)
@@ -273,40 +265,31 @@ class _RestartChecker:
     def _check_scheduling(
         self, pods: list[int], stored: PodTemplate, key: Key
     ) -> Iterator[tuple[int, RestartObstacle]]:
-        """Yield each of *pods* whose replacement, made from the template *stored*, would fit on no node, with the
-        obstacle.
-        """
+        """Yield each of *pods* whose replacement from the template *stored* would fit no node, with the obstacle."""
         is_daemon = self.state.owners[self.state.pod_owner[pods[0]]].kind == "DaemonSet"
         for pod in self.places.find_not_fitting_in_place(pods, stored):
-            template = (
-                replace(stored, node_affinity=self._build_replacement(pod).template.node_affinity)
-                if is_daemon
-                else stored
-            )
+            template = stored
+            if is_daemon:
+                template = replace(stored, node_affinity=self._build_replacement(pod).template.node_affinity)
             if failure := self.places.find_failure(pod, template):
                 yield pod, self._build_scheduling_obstacle(pod, template, key, failure)
 
     def _build_scheduling_obstacle(
         self, pod: int, stored: PodTemplate, key: Key, failure: SchedulingFailure
     ) -> RestartObstacle:
-        """Convert a scheduling *failure* into an obstacle that points to the field which rules out the current node of
-        *pod*.
-        """
+        """Convert a scheduling *failure* into an obstacle at the field that rules out the current node of *pod*."""
         message, plugin = failure.message, failure.plugin
         place = locate_in_pod_spec(key, POD_FIELDS.get(plugin, "nodeSelector" if stored.node_selector else "affinity"))
         if plugin in VOLUME_PLUGINS:
-            return self._find_broken_pvc(stored, message) or RestartObstacle(
-                VOLUME, message, place, constraint=failure.constraint
-            )
+            broken_pvc = self._find_broken_pvc(stored, message)
+            return broken_pvc or RestartObstacle(VOLUME, message, place, constraint=failure.constraint)
         if plugin in NODE_FIELDS:
-            place = ObjectField(
-                ("Node", "", self.state.nodes[self.state.pod_node[pod]].name), ("spec", NODE_FIELDS[plugin])
-            )
+            node = self.state.nodes[self.state.pod_node[pod]]
+            place = ObjectField(("Node", "", node.name), ("spec", NODE_FIELDS[plugin]))
         new_node = self.new_nodes.predict_for_template(stored, replaces=pod)
         if new_node.is_possible and not volume_blocker(self.state, pod):
-            return RestartObstacle(
-                SCHEDULER, f"{message}; it waits for {new_node.autoscaler} to add a node", place, stops=False
-            )
+            message += f"; it waits for {new_node.autoscaler} to add a node"
+            return RestartObstacle(SCHEDULER, message, place, stops=False)
         if new_node.refusal:
             message = f"{message}; {refusal_reason(new_node.refusal)}"
         return RestartObstacle(KUBELET if plugin == KUBELET else SCHEDULER, message, place, fit_error=failure.fit_error)
@@ -354,10 +337,8 @@ class _RestartChecker:
         if image := self._find_untried_image(stored, pod):
             reason = f"OnDelete has held back image {image}, which no pod runs yet"
             fix = f"Restart pod {self.state.pod_key(pod)} in a maintenance window, or revert the image"
-            place = ObjectField(key, ("spec", "updateStrategy"))
-            return RestartObstacle(
-                KUBELET, reason, place, stops=False, summary="restarts with an untried image", fix=fix
-            )
+            place, summary = ObjectField(key, ("spec", "updateStrategy")), "restarts with an untried image"
+            return RestartObstacle(KUBELET, reason, place, stops=False, summary=summary, fix=fix)
         return None
 
     def _find_untried_image(self, stored: PodTemplate, pod: int) -> str:
@@ -377,10 +358,9 @@ class _RestartChecker:
     def _unknown_objects(self, stored: PodTemplate) -> Iterator[UnknownRequirement]:
         """Yield the objects that *stored* refers to and whose existence the input neither confirms nor rules out."""
         cluster, namespace = self.cluster, stored.namespace
-        unconfirmed = (
-            reference for reference in find_absent_references(cluster, stored) if not is_missing(cluster, reference)
-        )
-        yield from (UnknownRequirement(reference.kind, reference.subject) for reference in unconfirmed)
+        for reference in find_absent_references(cluster, stored):
+            if not is_missing(cluster, reference):
+                yield UnknownRequirement(reference.kind, reference.subject)
         if not cluster.has_exported(PVC, namespace):
             keys = (f"{namespace}/{name}" for name in stored.persistent_claims)
             yield from (UnknownRequirement(PVC, f"{PVC} {key}") for key in keys if key not in self.claims)

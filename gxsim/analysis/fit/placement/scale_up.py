@@ -3,8 +3,6 @@
 from collections import Counter
 from dataclasses import replace
 
-import numpy as np
-
 from gxsim.analysis.fit.outcomes import pending_reason
 from gxsim.analysis.fit.placement.increments import find_pod_creators
 from gxsim.kube.controllers.admission.admission import Admission, AdmissionError
@@ -55,8 +53,8 @@ class ScaleUp:
     def __init__(self, state: ClusterState, profile: SchedulerProfile):
         self.state, self.factory = state, ReplicaFactory(state)
         self.framework = Framework(state, replace(profile, preemption=False))
-        self.holders = VolumeHolders(state, np.flatnonzero(state.pod_active & (state.pod_node >= 0)).tolist())
-        self.bound_before = Counter(pod_top_owners(state)[state.pod_active & (state.pod_node >= 0)].tolist())
+        self.holders = VolumeHolders(state, state.bound_pods().tolist())
+        self.bound_before = Counter(pod_top_owners(state)[state.bound_pods()].tolist())
         self.added, self.stopped, self.unplaced = Counter[int](), dict[int, str](), 0
 
     def add(self, wanted: dict[int, int]) -> None:

@@ -12,6 +12,7 @@ from gxsim.analysis.fit.placement.storage_supply import ClassSupply, StorageSupp
 from gxsim.kube.state import PENDING, ClusterState
 from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.k8s.cluster import Claim
+from gxsim.util.grouping import group_by
 
 UNMOUNTED_GROUP = "(unmounted)"
 ClassName = Annotated[str, f"Name of the StorageClass; {NO_GROUP}: the PVCs have none", "Class"]
@@ -104,9 +105,7 @@ def _find_first_pods(state: ClusterState) -> dict[str, int]:
 
 def _sum_by_class(state: ClusterState, claims: Sequence[Claim], supply: StorageSupply) -> Table[StorageClassRow]:
     """Tabulate the classes that have PVCs, or whose largest new volume is known."""
-    by_class = defaultdict[str, list[Claim]](list)
-    for claim in claims:
-        by_class[claim.storage_class or NO_GROUP].append(claim)
+    by_class = group_by(claims, lambda claim: claim.storage_class or NO_GROUP)
     supplies = {entry.name: supply.for_class(entry) for entry in state.cluster.storage_classes}
     names = by_class.keys() | {name for name, behind in supplies.items() if behind.largest_volume_bytes is not None}
     rows = [_build_class_row(name, by_class[name], supplies.get(name, ClassSupply())) for name in sorted(names)]

@@ -72,9 +72,8 @@ class StorageSupply:
         parameters = storage_class.parameters
         if storage_class.provisioner == DRIVER and self._disks:
             largest_bytes = self._longhorn.find_largest_volume(self._disks, parameters)
-            return ClassSupply(
-                [*self._measure_disks(parameters)], largest_bytes, self._longhorn.count_replicas(parameters)
-            )
+            replicas = self._longhorn.count_replicas(parameters)
+            return ClassSupply([*self._measure_disks(parameters)], largest_bytes, replicas)
         if pool := find_ceph_pool(self._ceph_pools, storage_class.provisioner, parameters):
             supply = self._measure_pool(pool)
             return ClassSupply([supply], supply.schedulable_bytes, pool.copies)

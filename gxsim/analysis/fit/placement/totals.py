@@ -28,7 +28,7 @@ from gxsim.analysis.fit.placement.pool_requests import PoolMeter, sum_nodes
 from gxsim.analysis.fit.placement.pool_table import PoolTotalsRow, build_pool_table
 from gxsim.analysis.fit.placement.price_basis import PriceBasis, find_price_basis
 from gxsim.analysis.fit.placement.resource_table import EXTENDED, IDLE, LIMITS, REQUESTS, RESOURCE, PodResources
-from gxsim.analysis.fit.placement.storage_requests import StorageClassRow, StorageRequestRow
+from gxsim.analysis.fit.placement.storage_requests import StorageClassRow, StorageRequestRow, build_storage_tables
 from gxsim.analysis.fit.placement.storage_supply import SupplyRow
 from gxsim.analysis.inputs.input_summary import InputSummary
 from gxsim.errors import Argument, ScenarioError
@@ -37,7 +37,6 @@ from gxsim.loader.files.fields import suggest_name
 from gxsim.loader.nodes.unknown_sizes import has_made_up_size, require_node_sizes
 from gxsim.model.base.notes import Action
 from gxsim.model.base.table import AnyTable, Repeated, Row, Table, TableSchema
-lazy from gxsim.analysis.fit.placement.storage_requests import build_storage_tables
 
 AMOUNT_UNITS = {"cpu": "cpu_milli", "memory": "memory_bytes"}
 
@@ -323,10 +322,8 @@ class NodeCharges:
             return row
         extended = {name: state.resources.index(name) for name in self._resources.extended}
         if name_absence(state, nodes[0]):
-            no_extended = dict.fromkeys(extended, 0)
-            return structs.replace(
-                row, allocatable_cpu_milli=0, allocatable_memory_bytes=0, allocatable_extended=no_extended
-            )
+            row = structs.replace(row, allocatable_cpu_milli=0, allocatable_memory_bytes=0)
+            return structs.replace(row, allocatable_extended=dict.fromkeys(extended, 0))
         sums = sum_nodes(state, nodes)
         return structs.replace(
             row,

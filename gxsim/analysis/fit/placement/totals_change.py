@@ -20,7 +20,7 @@ from gxsim.analysis.fit.placement.totals import (
     sort_groups,
     sum_capacity,
 )
-from gxsim.kube.state import PENDING, ClusterState, pod_workload_key, pod_workload_kind
+from gxsim.kube.state import ClusterState, pod_workload_key, pod_workload_kind
 from gxsim.model.base.table import Column, Row, Table, TableSchema
 
 GIVEN_BY = tuple(f"gxsim {command} --by" for command in ("lose", "drain", "whatif", "diff", "size", "run"))
@@ -151,8 +151,7 @@ def _count_pods(state: ClusterState, namespace: str) -> dict[tuple[str, str], Co
     """Count the pods of each workload by node name. The pods of a DaemonSet never move."""
     counts: dict[tuple[str, str], Counter[str]] = {}
     for pod in np.flatnonzero(state.pod_active).tolist():
-        kind, node = pod_workload_kind(state, pod), int(state.pod_node[pod])
+        kind, node = pod_workload_kind(state, pod), state.node_name(int(state.pod_node[pod]))
         if kind != "DaemonSet" and namespace in ("", state.template_of(pod).namespace):
-            name = "" if node == PENDING else state.nodes[node].name
-            counts.setdefault((kind, pod_workload_key(state, pod)), Counter())[name] += 1
+            counts.setdefault((kind, pod_workload_key(state, pod)), Counter())[node] += 1
     return counts

@@ -119,6 +119,5 @@ def _node_reason(rejection: Rejection) -> Reason:
         return Reason(ReasonCode.NODES_LACK_RESOURCES, listed(resources), {"resources": tuple(resources)})
     if constraint in CONSTRAINT_CODES:
         return Reason(CONSTRAINT_CODES[constraint])
-    return Reason(
-        ReasonCode.NODES_VIOLATE_RULE, ", ".join(violation.text(subject="") for violation in rejection.violations)
-    )
+    rules = ", ".join(violation.text(subject="") for violation in rejection.violations)
+    return Reason(ReasonCode.NODES_VIOLATE_RULE, rules)

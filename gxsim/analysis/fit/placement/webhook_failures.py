@@ -1,17 +1,15 @@
 """Find node failures that take down an admission webhook permanently, so that new pods are rejected."""
 
 from collections.abc import Collection, Iterable, Iterator
-from contextlib import suppress
 
 import numpy as np
 
 from gxsim.analysis.base.runs.parallel import Nodes
 from gxsim.analysis.fit.checker import FitChecker
-from gxsim.analysis.fit.placement.increments import Increment
+from gxsim.analysis.fit.placement.increments import Increment, admitted_templates
 from gxsim.analysis.fit.placement.resource_measures import REQUESTS, RequestRewriter
-from gxsim.kube.controllers.admission.admission import Admission, AdmissionError
 from gxsim.kube.scheduler import SchedulerProfile
-from gxsim.kube.state import PENDING, ClusterState, pod_top_owners
+from gxsim.kube.state import ClusterState, pod_top_owners
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.k8s.webhook import Webhook
 from gxsim.model.spec.model import Model
@@ -26,7 +24,7 @@ class WebhookFailures:
     def __init__(self, state: ClusterState, model: Model, increment: Increment, profile: SchedulerProfile):
         self._state, self._profile = state, profile
         webhooks = state.cluster.webhooks
-        self._templates = _admitted_templates(state, increment) if webhooks else []
+        self._templates = admitted_templates(state, increment, RequestRewriter(REQUESTS)) if webhooks else []
         self._graph = get_graph(state, model).subgraph(service_vertex(webhook.service) for webhook in webhooks)
         self._pods = {
             workload: _scheduled_pods(state, workload, rows) for workload, rows in self._graph.workloads.items()
@@ -88,21 +86,7 @@ class WebhookFailures:
 
 def _scheduled_pods(state: ClusterState, workload: Vertex, owners: tuple[int, ...]) -> list[int]:
     """Return the indices of the scheduled pods of *workload*. If it has no *owners*, it is a bare pod."""
-    bound = state.pod_active & (state.pod_node != PENDING)
+    pods = state.bound_pods()
     if owners:
-        return np.flatnonzero(bound & np.isin(pod_top_owners(state), owners)).tolist()
-    return [pod for pod in np.flatnonzero(bound).tolist() if state.pod_key(pod) == workload.key]
-
-
-def _admitted_templates(state: ClusterState, increment: Increment) -> list[PodTemplate]:
-    """Return the pod templates, after admission, of one copy of the pods that *increment* adds.
-
-    Quotas are ignored. The list is empty if admission rejects the copy for another reason.
-    """
-    trial = state.copy()
-    admission = Admission(trial)
-    admission.quotas.clear()
-    with suppress(AdmissionError):
-        pods = increment.create(trial, admission, 1, RequestRewriter(REQUESTS))
-        return [trial.templates[index] for index in np.unique(trial.pod_template[pods]).tolist()]
-    return []
+        return pods[np.isin(pod_top_owners(state)[pods], owners)].tolist()
+    return [pod for pod in pods.tolist() if state.pod_key(pod) == workload.key]

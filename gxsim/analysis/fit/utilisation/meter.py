@@ -8,7 +8,7 @@ import copy
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 from weakref import WeakKeyDictionary
 
 import numpy as np
@@ -30,10 +30,9 @@ from gxsim.model.k8s.node import Node
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.rates import has_changing_rate, writing_paths
 from gxsim.simulation.results.overloads import Basis, Bottleneck, Resource, Shortage, find_hpa
-
-if TYPE_CHECKING:
-    from gxsim.analysis.base.runs.runner import SimulationStart
-    from gxsim.analysis.fit.utilisation.requests import RequestDemand, RequestMeter
+lazy from gxsim.analysis.base.runs.runner import SimulationStart
+lazy from gxsim.analysis.fit.utilisation.ledgers import find_ledger_limits
+lazy from gxsim.analysis.fit.utilisation.requests import RequestDemand, RequestMeter
 
 TODAY = Load()
 _METERS: WeakKeyDictionary[SimulationStart, LoadMeter] = WeakKeyDictionary()
@@ -86,16 +85,12 @@ class LoadMeter:
         model = self.model
         if not any(ledger.rate or (has_requests(model) and writing_paths(model, ledger)) for ledger in model.ledgers):
             return {}
-        from gxsim.analysis.fit.utilisation.ledgers import find_ledger_limits  # start-up time
-
         return dict(find_ledger_limits(model, state))
 
     def _read_pods(self, state: ClusterState, usage: CpuDemand) -> None:
         self.state, self._usage = state, CpuModel(state, usage, self.model.host_usage)
         self._new_nodes: tuple[Node, ...] = ()
         if has_requests(self.model) and state.nodes:
-            from gxsim.analysis.fit.utilisation.requests import RequestMeter  # start-up time
-
             try:
                 self.requests = RequestMeter(self.model, self._usage, self._began_unix_s, self.requests)
             except ScenarioError:  # ``find_gap_notes`` reports the path

@@ -26,9 +26,8 @@ def describe_shortage(meter: LoadMeter, utilisation: Utilisation, row: int, busy
     if limit.resource.is_memory:
         return Reason(CODES[limit.resource], details={"available": human_bytes(supply), "demand": human_bytes(demand)})
     if not limit.resource.is_cpu:
-        return Reason(
-            CODES[limit.resource], limit.place, {"available": round(supply), "demand": f"{round(demand, 2):g}"}
-        )
+        amounts = {"available": round(supply), "demand": f"{round(demand, 2):g}"}
+        return Reason(CODES[limit.resource], limit.place, amounts)
     entry = meter.demand.entries[row]
     pods = int(utilisation.pods[row]) if entry.shares_work and not entry.has_hot_pods else 1
     details = {"pods": pods, "available": human_cpu(supply), "demand": human_cpu(demand)}

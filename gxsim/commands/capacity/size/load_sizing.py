@@ -23,6 +23,7 @@ from gxsim.kube.demand.workloads import get_demand
 from gxsim.kube.state import ClusterState
 from gxsim.loader.case import Case
 from gxsim.util.units import Quantity
+lazy from gxsim.analysis.capacity.load_objectives import keep_missed_objectives, notes_on_objectives
 
 
 def size_for_load(
@@ -46,11 +47,10 @@ def size_for_load(
         state = place_case(case).state if answer.is_enough or answer.state is None else answer.state
         placer = LoadPlacer(state, case.model, case.profile, None, case.began_unix_s)
         found = reliever.find_reliefs(placer, 1.0, attempt=attempt)
-        if not found and suite.objectives and not answer.is_interrupted:
-            from gxsim.analysis.capacity.load_objectives import keep_missed_objectives  # start-up time
-
-            if keep_missed_objectives(reliever, answer.addition.case if answer.addition else case, suite):
-                found = reliever.find_reliefs(placer, 1.0, attempt=attempt)
+        planned = answer.addition.case if answer.addition else case
+        checks_objectives = not found and suite.objectives and not answer.is_interrupted
+        if checks_objectives and keep_missed_objectives(reliever, planned, suite):
+            found = reliever.find_reliefs(placer, 1.0, attempt=attempt)
         raises = [relief for relief in found if relief.lever is not Lever.DECIDE]
         reliefs += [relief for relief in found if relief.lever is Lever.DECIDE]
         if not raises or answer.is_interrupted:
@@ -76,8 +76,6 @@ def qualify_for_load(answer: Sizing, case: Case, suite: Suite) -> Sizing:
     answer = replace(answer, load_range=find_capacity_range(float(max(factors, default=1.0)), 1.0))
     if not suite.objectives or answer.is_interrupted:
         return answer
-    from gxsim.analysis.capacity.load_objectives import notes_on_objectives  # start-up time
-
     removed = [row.shape for row in answer.records_of(REMOVED)]
     notes = list(notes_on_objectives(answer.addition.case if answer.addition else case, removed, suite))
     return replace(answer, beginning=answer.beginning.with_notes(notes))

@@ -150,7 +150,7 @@ def test_replicas_with_volumes_or_hosts_of_their_own_are_not_placed_after_a_loss
     rooms = CapacityAfterFailures(
         state, build_replica_increment(state, "web"), resource_measures(MODEL), SearchOptions(by_node=False)
     )
-    with patch("gxsim.analysis.capacity.copies.free_capacity._place_copies") as placed:
+    with patch("gxsim.analysis.capacity.copies.free_capacity._CopyFitter._place_copies") as placed:
         found = rooms.after(simulate_rescheduling(state, (3,)))
     assert ([each.fits for each in found], placed.call_count) == ([2] * 4, 0)
 
