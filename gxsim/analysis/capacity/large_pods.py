@@ -141,9 +141,8 @@ def let_preempt(case: Case, state: ClusterState, workloads: Sequence[str]) -> Ca
     raised = cache(raise_priority)  # Pods that share a template object count as the same revision.
     rows = np.flatnonzero(state.pod_active).tolist()
     pod_keys = {state.pod_key(pod) for pod in rows if is_chosen(pod_workload_key(state, pod))}
-    owner_keys = {
-        owner.full_key for row, owner in enumerate(state.owners) if is_chosen(state.owners[top_owner(state, row)].key)
-    }
+    chosen_rows = (row for row in range(len(state.owners)) if is_chosen(state.owners[top_owner(state, row)].key))
+    owner_keys = {state.owners[row].full_key for row in chosen_rows}
     cluster = case.cluster
     pods = [replace(pod, template=raised(pod.template)) if pod.key in pod_keys else pod for pod in cluster.pods]
     owners = [

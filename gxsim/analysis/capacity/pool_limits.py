@@ -137,10 +137,8 @@ class PoolLimits:
         """Yield a note if *counts* nodes go to pools whose limit is unknown."""
         growing = (pool for pool, count in zip(self._owners, counts, strict=True) if pool and count)
         if names := sorted({pool.family for pool in growing if pool.limits is None}):
-            subject, reason = (
-                f"node pool {listed(names, 2)}",
-                "its limit is not in the input, so the plan may exceed it",
-            )
+            subject = f"node pool {listed(names, 2)}"
+            reason = "its limit is not in the input, so the plan may exceed it"
             yield Note(category=UNKNOWN, subject=subject, reason=reason, first=True, no_gap=NoGap.JUDGED)
 
 

@@ -198,7 +198,7 @@ class CapacityAfterFailures:
 
     def _count_complex_copies(self, rescheduled: Rescheduling, moves: PodMoves | None) -> list[Capacity]:
         """Do as ``_count_ignoring_pending`` for an increment that is not a plain pod (see ``is_plain``)."""
-        held = find_attached_volumes(self._state, rescheduled.nodes)
+        lost, held = rescheduled.nodes, find_attached_volumes(self._state, rescheduled.nodes)
 
         def count_admitted(*, max_copies: int) -> Capacity | None:
             if self._changes_quota_usage(rescheduled, moves):
@@ -207,9 +207,7 @@ class CapacityAfterFailures:
 
         capacities = []
         for counted in self._counted:
-            fitter = _CopyFitter(
-                self._increment, counted.recount, self._search, rescheduled.nodes, held, count_admitted
-            )
+            fitter = _CopyFitter(self._increment, counted.recount, self._search, lost, held, count_admitted)
             capacities.append(fitter.fit(counted.state_after(rescheduled, moves)))
         return capacities
 

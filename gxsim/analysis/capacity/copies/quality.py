@@ -47,6 +47,7 @@ def measure_quality(
     state, profile = placed.state, placed.framework.profile
     typical = typical or median_pod(state)
     survival, pending = _measure_resilience(state, typical, profile, max_failures)
+    active_templates = state.pod_template[state.pod_active].tolist()
     metrics: dict[str, float] = {
         "nodes": int(np.count_nonzero(state.node_exists)),
         "pods": int(np.count_nonzero(state.pod_active)),
@@ -59,7 +60,7 @@ def measure_quality(
         "spread_violations": sum(skew > constraint.max_skew for _, constraint, skew in measure_skews(state)),
         "replicas_together": _count_colocated_replicas(state),
         "on_one_node": _count_single_node_workloads(state),
-        "guarded": sum(_has_hard_spread_rule(state.templates[row]) for row in state.pod_template[state.pod_active]),
+        "guarded": sum(_has_hard_spread_rule(state.templates[row]) for row in active_templates),
         **survival,
     }
     groups = quorum_tolerance(state, placed.case.model)

@@ -69,9 +69,8 @@ def describe_basis(placer: LoadPlacer) -> LoadBasis:
     state, model, usage = meter.state, meter.model, PodUsage(meter.model.usage)
     entries = {row: meter.demand.entries[row] for row in rows if row < len(meter.demand)}
     keys = [entry.workload.key for entry in entries.values()]
-    lacks_memory = any(
-        not (usage.for_workload(state, key) or key in state.cluster.measured.max_memory_bytes) for key in keys
-    )
+    measured_bytes = state.cluster.measured.max_memory_bytes
+    lacks_memory = not all(usage.for_workload(state, key) or key in measured_bytes for key in keys)
     has_stations = any(limit.resource is Resource.WORKERS for limit in meter.limits)
     channels = sum(limit.resource is Resource.LEDGER for limit in meter.limits)
     is_unseen = {

@@ -315,11 +315,12 @@ class LoadLimits:
     @property
     def table(self) -> Table[LoadFactorRow]:
         """The table ``load``."""
-        no_cause: list[tuple[ObjectRef | str, str]] = [("", "")]
         rows = []
         for situation, limit in self.limits.items():
             extent = self.range if situation == NOW else None
-            causes = [(entry.workload, str(entry.bottleneck)) for entry in limit.overloaded]
+            causes: list[tuple[ObjectRef | str, str]] = [
+                (entry.workload, str(entry.bottleneck)) for entry in limit.overloaded
+            ]
             rows += [
                 LoadFactorRow(
                     situation=situation,
@@ -335,7 +336,7 @@ class LoadLimits:
                     factor_high=round(extent.high, 2) if extent else None,
                     load_percent=100 / limit.factor if limit.factor else inf,
                 )
-                for workload, limited_by in causes or no_cause
+                for workload, limited_by in causes or [("", "")]
             ]
         return LOAD.build(rows)
 

@@ -10,6 +10,6 @@ New nodes join the ``running_cluster``, and ``unhelped_pods`` get none. ``finish
 This package decides:
 
 - Does a saving hold? ``SavingsVerifier`` in ``verification``.
-- Does a plan hold in every order of pods, and which one does? ``OrderScreen`` and ``find_safe_mix`` in ``orders``.
+- Does a plan hold in every order of pods, and which one does? The module ``orders``.
 - Does it still hold once rollouts have spread the pods? ``RolloutScreen`` in ``after_rollouts``.
 """

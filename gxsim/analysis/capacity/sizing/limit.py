@@ -117,9 +117,8 @@ class LimitFinder(NamedTuple):
                 limit = _rule_limit(without_resources, pod, is_surviving)
                 return limit and limit._replace(setting=setting)
         diagnosis = Framework(state, self.profile).explain(pods[0]).diagnosis
-        rejections = map(
-            diagnosis.rejection_for, np.flatnonzero(without_resources.feasible(pods[0]) & is_surviving).tolist()
-        )
+        allowed_nodes = np.flatnonzero(without_resources.feasible(pods[0]) & is_surviving).tolist()
+        rejections = map(diagnosis.rejection_for, allowed_nodes)
         lacking = Counter(name for rejection in rejections if rejection for name in rejection.lacking)
         return self._resource_limit(lacking, pod_workload_key(state, pods[0])) if lacking else None
 
@@ -134,9 +133,8 @@ class LimitFinder(NamedTuple):
         *lacking* counts those nodes by resource. Ties go to the most heavily requested resource.
         """
         state, intended = self.state, self.state.node_exists
-        workload_pods = (
-            pod for pod in np.flatnonzero(state.pod_active).tolist() if pod_workload_key(state, pod) == workload
-        )
+        active = np.flatnonzero(state.pod_active).tolist()
+        workload_pods = (pod for pod in active if pod_workload_key(state, pod) == workload)
         if (pod := next(workload_pods, None)) is not None and not belongs_to_node(state, pod):
             intended = intended & Framework(state, replace(self.profile, filters=NODE_SELECTION_FILTERS)).feasible(pod)
         shares = dict(zip(state.resources, requested_shares(state, intended).tolist(), strict=True))
@@ -164,11 +162,6 @@ def _rule_limit(framework: Framework, pod: int, is_surviving: NDArray[np.bool_])
     rejections = Counter(filter(None, map(diagnosis.rejection_for, np.flatnonzero(is_surviving).tolist())))
     if not rejections:
         return None
-    top = max(
-        rejections,
-        key=lambda rejection: (
-            rejection.plugin not in (*NODE_SELECTION_FILTERS, "NodeUnschedulable"),
-            rejections[rejection],
-        ),
-    )
+    selecting = (*NODE_SELECTION_FILTERS, "NodeUnschedulable")
+    top = max(rejections, key=lambda rejection: (rejection.plugin not in selecting, rejections[rejection]))
     return SizeLimit(RULE, top.plugin, pod_workload_key(framework.state, pod), top.violations[0])

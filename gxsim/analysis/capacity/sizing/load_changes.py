@@ -3,7 +3,6 @@
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from fractions import Fraction
-from itertools import chain
 from typing import Annotated
 
 from gxsim.analysis.base.change import Change, format_options
@@ -62,8 +61,8 @@ class LoadChanges:
     @property
     def changes(self) -> dict[str, list[str]]:
         """All changes as keyword arguments of ``whatif``."""
-        quotas = (change_quota(key, limits) for key, limits in self.quotas.items())
-        return merge_changes(chain(*quotas, *(relief.changes for relief in self.reliefs)))
+        quotas = [*change_quota(key, limits) for key, limits in self.quotas.items()]
+        return merge_changes(quotas + [*relief.changes for relief in self.reliefs])
 
     @property
     def table(self) -> Table[LoadChangeRow]:

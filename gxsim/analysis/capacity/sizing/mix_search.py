@@ -141,11 +141,8 @@ class MixSearch:
             max_counts = np.minimum(market.max_counts, self._pods + survive.nodes + survive.zone)
             market = replace(market, max_counts=max_counts)
         self._market = market
-        sizes = (
-            np.ones(len(new_nodes))
-            if np.ptp(costs)
-            else probe.free[new_nodes, CPU] / probe.free[new_nodes, CPU].max(initial=1)
-        )
+        cpu_milli = probe.free[new_nodes, CPU]
+        sizes = np.ones(len(new_nodes)) if np.ptp(costs) else cpu_milli / cpu_milli.max(initial=1)
         zeros = np.zeros(len(self._existing_counts))
         self._mixes = MixSolver(
             costs=np.append(zeros, costs),
@@ -256,15 +253,14 @@ class MixSearch:
             if (self._trials_left >= 0 or counts in self._buyer.shortages) and self._buyer.is_enough(counts):
                 self._accept(result, counts)
                 break
-            if not (
-                is_proving and self._kinds.is_ruled_out(self._with_existing(counts), self._mixes, by_patterns=True)
-            ):
+            mix = self._with_existing(counts)
+            if not (is_proving and self._kinds.is_ruled_out(mix, self._mixes, by_patterns=True)):
                 if is_proving and (packing := self._try_packing(counts)):
                     is_proving = False
                     self._record_packing(result, counts, packing)
                 if self._trials_left <= 0 and not is_proving:
                     break
-                self._mixes.exclude(self._with_existing(counts))
+                self._mixes.exclude(mix)
             counts = self._next_mix()
 
     def _record_packing(self, result: MixSearchResult, counts: Counts, packing: ClusterState | bool) -> None:
@@ -303,9 +299,8 @@ class MixSearch:
         node_kinds = np.append(np.zeros(self.offers.present, np.int64), new_kinds)
         for kind, nodes in enumerate(self._present):
             node_kinds[nodes] = kind
-        return find_resilient_packing(
-            build_packing_problem(unbind_movable_pods(case, self.ignored), case.profile), self._kinds, node_kinds
-        )
+        problem = build_packing_problem(unbind_movable_pods(case, self.ignored), case.profile)
+        return find_resilient_packing(problem, self._kinds, node_kinds)
 
     def _find_runner_up(self, best: Counts) -> Counts | None:
         """Return the next cheapest mix after *best*, or None if a cheaper alternative cannot be ruled out."""

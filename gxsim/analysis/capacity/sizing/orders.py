@@ -186,34 +186,24 @@ class SafeMix(NamedTuple):
     checked: CheckedPlan
 
 
-def find_safe_mix(
-    screen: OrderScreen,
-    offers: Offers,
-    market: NodeMarket,
-    probe: PackingProblem,
-    *,
-    planned: Counts,
-    shortage: PendingPods,
-) -> SafeMix | None:
-    """Add nodes to those *planned*, which have a *shortage* in some order, until no order has one.
+class EveryOrderExpansion(Expansion):
+    """The Case of *offers* with the *planned* nodes, to which each mix is added. A shortage in any order counts.
 
-    Return None if more nodes stop helping. *probe* is the packing problem with one node of each of the *offers*.
+    *probe* is the packing problem with one node of each of the *offers*.
     """
-    cluster = _EveryOrderExpansion(screen, offers, probe, planned)
-    market = replace(market, max_counts=np.maximum(market.max_counts - planned, 0))
-    buyer = NodeBuyer(cluster, market, weigh_nodes([offer.node for offer in market.offers]))
-    buyer.shortages[market.nothing] = shortage
-    buyer.buy(market.nothing)
-    buyer.economise()
-    return None if buyer.best is None else cluster.safe[buyer.best]
-
-
-class _EveryOrderExpansion(Expansion):
-    """The Case of *offers* with the *planned* nodes, to which each mix is added. A shortage in any order counts."""
 
     def __init__(self, screen: OrderScreen, offers: Offers, probe: PackingProblem, planned: Counts):
         self._screen, self._offers, self._probe, self._planned = screen, offers, probe, planned
-        self.safe: dict[Counts, SafeMix] = {}
+        self._safe: dict[Counts, SafeMix] = {}
+
+    def find_safe_mix(self, market: NodeMarket, shortage: PendingPods) -> SafeMix | None:
+        """Add nodes until no order has a *shortage*, as the planned ones do. Return None if more nodes stop helping."""
+        market = replace(market, max_counts=np.maximum(market.max_counts - self._planned, 0))
+        buyer = NodeBuyer(self, market, weigh_nodes([offer.node for offer in market.offers]))
+        buyer.shortages[market.nothing] = shortage
+        buyer.buy(market.nothing)
+        buyer.economise()
+        return None if buyer.best is None else self._safe[buyer.best]
 
     def find_shortage(self, counts: Counts) -> PendingPods | None:
         screen, total = self._screen, tuple(np.add(self._planned, counts).tolist())
@@ -222,7 +212,7 @@ class _EveryOrderExpansion(Expansion):
         outcome = screen.check(state)
         if isinstance(outcome, PendingPods):
             return outcome
-        self.safe[counts] = SafeMix(total, placed, outcome)
+        self._safe[counts] = SafeMix(total, placed, outcome)
         return None
 
     def select_offers(self, candidates: OfferMask, shortage: PendingPods | None) -> OfferMask:

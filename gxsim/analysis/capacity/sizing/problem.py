@@ -22,7 +22,7 @@ from gxsim.analysis.capacity.reserves import NO_RESERVES, Reserves
 from gxsim.analysis.capacity.sizing.after_rollouts import RolloutScreen
 from gxsim.analysis.capacity.sizing.limit import LOSS, NODE_SELECTION_FILTERS, RESERVE, LimitFinder, SizeLimit
 from gxsim.analysis.capacity.sizing.mix_search import MixSearch, MixSearchResult
-from gxsim.analysis.capacity.sizing.orders import CheckedPlan, OrderCheck, OrderScreen, find_safe_mix
+from gxsim.analysis.capacity.sizing.orders import CheckedPlan, EveryOrderExpansion, OrderCheck, OrderScreen
 from gxsim.analysis.capacity.sizing.repacking import unbind_movable_pods
 from gxsim.analysis.capacity.sizing.result import (
     REMOVED,
@@ -135,9 +135,8 @@ class SizingProblem:
         """Return the sizing that survives *tolerance*, or None if that is a zone failure and there are no zones."""
         offers, notes = self._build_offers(tolerance)
         if not offers and self._new_nodes:
-            raise ScenarioError(
-                "size", "the input has no worker; give a shape, such as ", Argument("shape", "m6i.xlarge")
-            )
+            example = Argument("shape", "m6i.xlarge")
+            raise ScenarioError("size", "the input has no worker; give a shape, such as ", example)
         nodes = [offer.node for offer in offers] or self._case.cluster.nodes
         if tolerance.zone and not any(map(zone_of, nodes)):
             return None
@@ -223,11 +222,8 @@ class SizingProblem:
         """Return the search among *offers*, on which there are *notes*."""
         case = self._case
         if (key := tuple((offer.shape, offer.max_nodes) for offer in offers)) not in self._searches:
-            stuck = {
-                pod.key
-                for pod in case.cluster.pods
-                if (pod.uid or pod.owner or pod.unschedulable) and not pod.node_name
-            }
+            pending = (pod for pod in case.cluster.pods if not pod.node_name)
+            stuck = {pod.key for pod in pending if pod.uid or pod.owner or pod.unschedulable}
             case = self._without_nodes if self._new_nodes or self._replaced else case
             noted = replace(case, notes=(*case.notes, *notes))
             self._searches[key] = _OfferSearch(
@@ -332,12 +328,8 @@ class _OfferSearch:
                 lacking = find_lacking_workloads(answer.state, self._case.profile, tolerance, self._control_plane_pods)
                 answer = replace(answer, control_plane_workloads=lacking)
             overused = find_worst_overuse(answer.state, self._case.model.usage) if answer.state else None
-            answers[tolerance] = replace(
-                answer,
-                unplaceable=self._unplaceable,
-                overuse=overused,
-                not_replaced=_describe_rejected_replacements(answer.state),
-            )
+            rejected = _describe_rejected_replacements(answer.state)
+            answers[tolerance] = replace(answer, unplaceable=self._unplaceable, overuse=overused, not_replaced=rejected)
         return answers[tolerance]
 
     def find_cheapest_nodes(self, tolerance: FailureTolerance, *, with_spares: bool) -> NodePlan | None:
@@ -355,9 +347,7 @@ class _OfferSearch:
             return None
         counts = result.scheduled if with_spares else self._drop_spares(result.scheduled, costs, cuts, tolerance)
         by_shape = {offer.shape: int(count) for offer, count in zip(offers, counts, strict=True) if count}
-        return NodePlan(
-            by_shape, float(costs @ counts), reschedule_stranded_pods(result.placed.state, self._case.profile)
-        )
+        return NodePlan(by_shape, float(costs @ counts), self._settle(result.placed))
 
     def _drop_spares(
         self, planned: Counts, costs: Floats, cuts: Sequence[ReserveCut], tolerance: FailureTolerance
@@ -420,7 +410,7 @@ class _OfferSearch:
     def _present(self) -> tuple[Placed, ClusterState]:
         """The placement on the existing nodes, and its state once the pods of NotReady nodes are rescheduled."""
         placed = place_case(self.offers.case(self._market.nothing))
-        return placed, reschedule_stranded_pods(placed.state, self._case.profile)
+        return placed, self._settle(placed)
 
     @cached_property
     def _running(self) -> Offers:
@@ -677,10 +667,8 @@ class _OfferSearch:
         checked, today = self._measure_mix(result, tolerance), self._present_orders.get(tolerance)
         if checked.pending is None:
             return OrderCheck(recommended=checked, smaller=today if today and today.pending else None)
-        screen, planned = self._build_screen(tolerance), result.scheduled
-        safe = find_safe_mix(
-            screen, self._running, self._market, self._probe, planned=planned, shortage=checked.pending
-        )
+        expansion = EveryOrderExpansion(self._build_screen(tolerance), self._running, self._probe, result.scheduled)
+        safe = expansion.find_safe_mix(self._market, checked.pending)
         if safe is None:
             return OrderCheck(recommended=checked)
         result.scheduled, result.placed, result.shortage = safe.counts, safe.placed, checked.pending
@@ -691,13 +679,14 @@ class _OfferSearch:
 
     def _measure_mix(self, result: MixSearchResult, tolerance: FailureTolerance) -> CheckedPlan:
         assert result.placed is not None
-        state = reschedule_stranded_pods(result.placed.state, self._case.profile)
-        checked = self._build_screen(tolerance).measure(state)
+        checked = self._build_screen(tolerance).measure(self._settle(result.placed))
         return replace(checked, added=build_mix_rows(self.offers, SCHEDULED, result.scheduled))
 
+    def _settle(self, placed: Placed) -> ClusterState:
+        return reschedule_stranded_pods(placed.state, self._case.profile)
+
     def _find_cuts(self, placed: Placed, counts: Counts) -> list[ReserveCut]:
-        state = reschedule_stranded_pods(placed.state, self._case.profile)
-        return find_reserve_cuts(self._market, self._reserves, state, counts)
+        return find_reserve_cuts(self._market, self._reserves, self._settle(placed), counts)
 
     def _verify_new_cluster(self, result: MixSearchResult, tolerance: FailureTolerance) -> SavingVerification | None:
         """Verify the nodes that replace today's. If a few more of them avoid a new violation, put that in *result*."""
@@ -764,18 +753,16 @@ def _describe_rejected_replacements(state: ClusterState | None) -> dict[str, str
     """Return why admission would reject the replacement pods of each affected workload."""
     if state is None:
         return {}
-    denials = (
-        (pod, denial) for pod, denial in find_rejected_replacements(state).items() if not belongs_to_node(state, pod)
-    )
-    return dict(sorted((pod_workload_key(state, pod), str(explain_denial(denial))) for pod, denial in denials))
+    denials = find_rejected_replacements(state).items()
+    movable = ((pod, denial) for pod, denial in denials if not belongs_to_node(state, pod))
+    return dict(sorted((pod_workload_key(state, pod), str(explain_denial(denial))) for pod, denial in movable))
 
 
 def _notes_on_disks(offers: Sequence[Offer], probe: PackingProblem) -> list[Note]:
     """Return a note on the default disk size if pods request ephemeral storage and a shape has no ``storage``."""
     is_requested = any(group.template.requests.get("ephemeral-storage") for group in probe.groups)
-    if not (
-        is_requested and any(not offer.like and "storage" not in dict(split_shape(offer.shape)) for offer in offers)
-    ):
+    has_default = any(not offer.like and "storage" not in dict(split_shape(offer.shape)) for offer in offers)
+    if not (is_requested and has_default):
         return []
     reason = f"{DEFAULTS['storage']}; set storage= in a shape"
     return [Note(category=ASSUMED, subject="disks of new nodes", reason=reason, first=True)]
@@ -792,11 +779,8 @@ def _nodes_without_zone(case: Case, tolerance: FailureTolerance) -> list[Note]:
 def _has_zone_rules(case: Case) -> bool:
     """Return True if any pod has a required affinity, anti-affinity or spread constraint by zone."""
     templates = case.cluster.templates
-    terms = (
-        term
-        for template in templates
-        for term in (*template.pod_affinity.required, *template.pod_anti_affinity.required)
-    )
+    affinities = [*(template.pod_affinity, template.pod_anti_affinity) for template in templates]
+    terms = (*affinity.required for affinity in affinities)
     rules = (rule for template in templates for rule in template.topology_spread_constraints)
     hard = (rule for rule in rules if rule.when_unsatisfiable == "DoNotSchedule")
     return ZONE in {*(term.topology_key for term in terms), *(rule.topology_key for rule in hard)}
@@ -845,13 +829,7 @@ def _build_probe(offers: Offers, stuck: Collection[str]) -> _Probe:
         raise ScenarioError("size", "the input has no pods that could run on other nodes; give manifests or a snapshot")
     names = sorted(map(state.pod_key, gated))
     subject, reason = counted(len(names), "pod"), f"a scheduling gate holds them: {listed(names, 3)}"
-    note = Note(
-        category=LEFT_OUT,
-        subject=subject,
-        reason=reason,
-        first=True,
-        no_gap=NoGap.NOT_ASKED,
-    )
+    note = Note(category=LEFT_OUT, subject=subject, reason=reason, first=True, no_gap=NoGap.NOT_ASKED)
     unplaceable = sorted({pod_workload_key(state, pod) for pod in rows if pod not in gated})
     return _Probe(problem, frozenset(map(state.pod_key, rows)), tuple(unplaceable), [note] if names else [])
 

@@ -92,11 +92,8 @@ def find_resilient_packing(problem: PackingProblem, kinds: MixChecker, node_kind
     """
     counts, state, is_inconclusive = np.bincount(node_kinds[node_kinds >= 0], minlength=len(kinds.zones)), None, False
     for surviving in kinds.distinct_survivors(counts):
-        failed_nodes = [
-            int(node)
-            for kind, count in enumerate(counts - surviving)
-            for node in np.flatnonzero(node_kinds == kind)[:count]
-        ]
+        failed_counts = enumerate(counts - surviving)
+        failed_nodes = [*np.flatnonzero(node_kinds == kind)[:count].tolist() for kind, count in failed_counts]
         if state and not failed_nodes:
             continue
         restricted = _avoid_nodes(problem, failed_nodes) if kinds.is_node_local or not failed_nodes else None
@@ -146,9 +143,8 @@ class ConsolidationSearch:
     ):
         self.probe, self.costs, self.cordons, removable = probe, costs, cordons, set(candidates)
         existing = np.flatnonzero(probe.state.node_exists[: len(costs)]).tolist()
-        self._nodes_by_kind = group_equivalent_nodes(
-            probe, existing, [(costs[node], node in removable) for node in existing]
-        )
+        tags = [(costs[node], node in removable) for node in existing]
+        self._nodes_by_kind = group_equivalent_nodes(probe, existing, tags)
         firsts = [nodes[0] for nodes in self._nodes_by_kind]
         self._total_counts = np.array([len(nodes) for nodes in self._nodes_by_kind])
         self._kinds = MixChecker(probe, firsts, survive)
@@ -174,11 +170,8 @@ class ConsolidationSearch:
         """
         saved *= COST_ROUNDING
         for _ in range(MAX_REFUTED_MIXES):
-            if (
-                self.bound <= saved
-                or (min_counts := self._solve_cheapest(by_patterns=True)) is None
-                or self._kinds.is_inconclusive
-            ):
+            min_counts = None if self.bound <= saved else self._solve_cheapest(by_patterns=True)
+            if min_counts is None or self._kinds.is_inconclusive:
                 break
             for kept in islice(self._candidate_mixes(min_counts, saved), MAX_PACKINGS):
                 if isinstance(state := self._try_packing(kept), ClusterState):
@@ -206,9 +199,7 @@ class ConsolidationSearch:
 
     def _removed_nodes(self, kept: Ints) -> list[int]:
         """Return the indices of the nodes to remove if the first ``kept[i]`` of each group of equivalent nodes stay."""
-        return sorted(
-            node for nodes, count in zip(self._nodes_by_kind, kept.tolist(), strict=True) for node in nodes[count:]
-        )
+        return sorted([*nodes[count:] for nodes, count in zip(self._nodes_by_kind, kept.tolist(), strict=True)])
 
     def _candidate_mixes(self, min_counts: Ints, saved: float) -> Iterator[Ints]:
         """Yield ever larger counts of nodes to keep per kind, starting at *min_counts* and adding kinds in turn.
@@ -236,9 +227,7 @@ class ConsolidationSearch:
         problem, is_kept = self.probe._replace(state=state), node_kinds >= 0
         if self.cordons:
             groups = [group._replace(allowed=group.allowed & is_kept) for group in problem.groups]
-            return self._kinds.find_packing(
-                problem._replace(groups=groups, free=problem.free * is_kept[:, None]), node_kinds
-            )
-        return find_resilient_packing(
-            remove_nodes_from_problem(problem, np.flatnonzero(~is_kept).tolist()), self._kinds, node_kinds
-        )
+            problem = problem._replace(groups=groups, free=problem.free * is_kept[:, None])
+            return self._kinds.find_packing(problem, node_kinds)
+        problem = remove_nodes_from_problem(problem, np.flatnonzero(~is_kept).tolist())
+        return find_resilient_packing(problem, self._kinds, node_kinds)

@@ -355,9 +355,8 @@ class Sizing(CommandResult):
     def final_state(self) -> FinalState:
         """The cluster with the recommended nodes. Raises ScenarioError without a plan."""
         if self.state is None or self.case is None or self.changed is None:
-            raise ScenarioError(
-                "size", "there is no plan, and so no cluster afterwards; the answer says what is missing"
-            )
+            problem = "there is no plan, and so no cluster afterwards; the answer says what is missing"
+            raise ScenarioError("size", problem)
         case = self.addition.case if self.addition else self.changed
         return FinalState(case=case, state=self.state, when="with the plan", case_before=self.case, notes=self.notes)
 
@@ -573,12 +572,10 @@ class Sizing(CommandResult):
         """The pods that cannot leave a failed node: they are bare, have a volume there, or select it by name."""
         if (state := self.state) is None:
             return []
-        displaced = (
-            (pod, *failure)
-            for failure in enumerate_failures(state, self.survive)
-            for pod in pods_on_nodes(state, failure[0])
-        )
-        pods = {pod for pod, nodes, zone in displaced if is_pinned_to_nodes(state, pod, nodes, is_zone=bool(zone))}
+        pods = set[int]()
+        for nodes, zone in enumerate_failures(state, self.survive):
+            on_nodes = pods_on_nodes(state, nodes)
+            pods.update(pod for pod in on_nodes if is_pinned_to_nodes(state, pod, nodes, is_zone=bool(zone)))
         return sorted(state.pod_key(pod) for pod in pods if not belongs_to_node(state, pod))
 
     def with_raised_quotas(self, raised: RaisedQuotas | None) -> Sizing:
@@ -615,11 +612,9 @@ class Sizing(CommandResult):
 
     def cost_of(self, plan: str) -> float:
         """Return the cost of the nodes of *plan*: per hour if ``is_priced``, otherwise as a node count."""
-        costs = (
-            (row.cost_per_month or 0.0) / HOURS_PER_MONTH if self.is_priced else row.nodes
-            for row in self.records_of(plan)
-        )
-        return float(sum(costs))
+        if not self.is_priced:
+            return float(sum(row.nodes for row in self.records_of(plan)))
+        return float(sum((row.cost_per_month or 0.0) / HOURS_PER_MONTH for row in self.records_of(plan)))
 
 
 def is_at_bound(cost: float, bound: float) -> bool:
@@ -672,19 +667,16 @@ def removal_to_sizing(
     the nodes that go.
     """
     plans = ((REMOVED, removal_plan.nodes), (REMOVED_IF_PACKED, removal_plan.packed))
-    chosen = ((plan, nodes[row]) for plan, rows in plans for row in rows)
+    chosen = [(plan, nodes[row]) for plan, rows in plans for row in rows]
+    mixes = (_mix_row(plan, node, 1, shape=node.name, option=f"--remove-node {node.name}") for plan, node in chosen)
     return Sizing(
-        mixes=MIXES.build(
-            _mix_row(plan, node, 1, shape=node.name, option=f"--remove-node {node.name}") for plan, node in chosen
-        ),
+        mixes=MIXES.build(mixes),
         beginning=beginning,
         survive=survive,
         present=len(nodes),
         state=removal_plan.state,
         is_priced=bool(prices),
-        price_dates=_price_dates(
-            nodes if prices else [nodes[row] for row in (*removal_plan.nodes, *removal_plan.packed)]
-        ),
+        price_dates=_price_dates(nodes if prices else [node for _, node in chosen]),
         removal=NodesToRemove(
             most_saved=removal_plan.bound, refusal=removal_plan.refusal, interrupted_jobs=tuple(sorted(jobs))
         ),
@@ -698,15 +690,14 @@ def addition_to_sizing(
 ) -> Sizing:
     """Convert the *result* of a search for nodes to add into a Sizing."""
     rows = partial(build_mix_rows, offers)
+    plans = {SCHEDULED: result.scheduled, PACKED: result.packed, NEXT: result.runner_up}
     placed = result.placed or place_case(offers.case(result.largest or [1] * len(offers.offers)))
     addition = None
     if result.scheduled:
-        counts = tuple(map(int, result.scheduled))
-        addition = NodesToAdd(counts=counts, case=placed.case, empty_spares=rows(SCHEDULED, result.empty_spares))
+        spares = rows(SCHEDULED, result.empty_spares)
+        addition = NodesToAdd(counts=tuple(map(int, result.scheduled)), case=placed.case, empty_spares=spares)
     return Sizing(
-        mixes=MIXES.build(
-            [*rows(SCHEDULED, result.scheduled), *rows(PACKED, result.packed), *rows(NEXT, result.runner_up)]
-        ),
+        mixes=MIXES.build([*rows(plan, counts) for plan, counts in plans.items()]),
         beginning=summarise_placement(placed, notes),
         survive=survive,
         present=offers.present,
@@ -745,18 +736,14 @@ def _build_reserve_table(levels: Sequence[ReserveLevel]) -> Table[PlannedReserve
 def summarise_placement(placed: Placed, notes: Sequence[Note]) -> InputSummary:
     """Return the input summary of *placed* with *notes*, plus notes on idle Jobs and node-local images."""
     running = {pod_workload_key(placed.state, pod) for pod in np.flatnonzero(placed.state.pod_active).tolist()}
-    jobs = (
-        workload for workload in placed.case.cluster.workloads if workload.kind in BATCH_KINDS and not workload.finished
-    )
-    names = sorted({workload.key for workload in jobs if workload.owner is None} - running)
+    jobs = (job for job in placed.case.cluster.workloads if job.kind in BATCH_KINDS and not job.finished)
+    names = sorted({job.key for job in jobs if job.owner is None} - running)
     if names:
         subject, reason = "Jobs and CronJobs", f"not running now: {listed(names, 3)}"
         idle = Note(category=LEFT_OUT, subject=subject, reason=reason, first=True, no_gap=NamedAssumption.STEADY_DEMAND)
         notes = [*notes, idle]
-    beginning = (
-        placed.beginning.with_external_controllers(placed.state, ()).measuring_capacity().touching(Action.SCHEDULE)
-    )
-    return beginning.with_notes([*notes, *notes_on_images(placed.state)])
+    beginning = placed.beginning.with_external_controllers(placed.state, ()).measuring_capacity()
+    return beginning.touching(Action.SCHEDULE).with_notes([*notes, *notes_on_images(placed.state)])
 
 
 def _price_dates(nodes: Iterable[Node]) -> tuple[str, ...]:

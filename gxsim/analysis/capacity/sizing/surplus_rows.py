@@ -101,11 +101,10 @@ def _build_rows(search: SurplusSearch, surplus: PoolSurplus) -> Iterator[NodeCou
     whys = {
         CountReason.REQUESTS: resource_label(floor.resource),
         CountReason.PACKING: unruled.blocker and f"with one node fewer, {unruled.blocker}",
-        CountReason.CONSTRAINTS: _explain_constraints(search, surplus, unruled)
-        if nodes[CountReason.CONSTRAINTS]
-        else "",
         CountReason.KEPT: search.hold,
     }
+    if nodes[CountReason.CONSTRAINTS]:
+        whys[CountReason.CONSTRAINTS] = _explain_constraints(search, surplus, unruled)
     cost = summarise_cost([cluster.peak.nodes[node] for node in planned])
     for reason, amount in nodes.items():
         share = amount / len(planned)

@@ -95,13 +95,9 @@ def find_blocked_replacements(
         moving = [pod for pod in displaced if is_reschedulable(state, pod, nodes)]
         after = FitChecker(state, profile).reschedule(nodes, moving)
         repelled = [decision.pod for decision in after.pending if _is_repelled(decision)]
-        counts = Counter(
-            pod_workload_key(after.state, pod) for pod in repelled if after.state.pod_key(pod) not in ignored
-        )
-        failure = name_failure(state, nodes, zone)
-        rows += [
-            BlockedReplacementRow(failure=failure, workload=name, pods=pods) for name, pods in sorted(counts.items())
-        ]
+        repelled = [pod for pod in repelled if after.state.pod_key(pod) not in ignored]
+        for workload, pods in sorted(Counter(pod_workload_key(after.state, pod) for pod in repelled).items()):
+            rows.append(BlockedReplacementRow(failure=name_failure(state, nodes, zone), workload=workload, pods=pods))
     return BLOCKED_REPLACEMENTS.build(rows)
 
 

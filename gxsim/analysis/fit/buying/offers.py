@@ -115,15 +115,8 @@ def load_shapes(file: str | Path, named: Sequence[str]) -> tuple[list[str], list
     notes = list[Note]()
     if unknown:
         reason = f"{file} gives no allocatable resources for {listed([row['type'] for row in unknown], 3)}"
-        notes.append(
-            Note(
-                category=LEFT_OUT,
-                subject=counted(len(unknown), "shape"),
-                reason=reason,
-                first=True,
-                no_gap=NoGap.PESSIMISTIC,
-            )
-        )
+        subject = counted(len(unknown), "shape")
+        notes.append(Note(category=LEFT_OUT, subject=subject, reason=reason, first=True, no_gap=NoGap.PESSIMISTIC))
     if dates := sorted({row["price_date"] for row in used if row["price_per_hour"]} - {""}):
         notes.append(Note(category=ASSUMED, subject="prices", reason=f"those of {listed(dates)} in {file}", first=True))
     return shapes, notes
@@ -243,9 +236,8 @@ def _find_placement_keys(cluster: Cluster) -> set[str]:
     keys = {expression.key for term in terms for expression in term.expressions} | find_selected_keys(cluster)
     for template in cluster.templates:
         rules = (*template.pod_affinity.required, *template.pod_anti_affinity.required)
-        keys |= {rule.topology_key for rule in rules} | {
-            rule.topology_key for rule in template.topology_spread_constraints
-        }
+        keys |= {term.topology_key for term in rules}
+        keys |= {rule.topology_key for rule in template.topology_spread_constraints}
     return keys
 
 
@@ -257,9 +249,8 @@ def _with_topology(offer: Offer, present: Sequence[Node], keys: Sequence[str]) -
     if offer.like or not keys:
         return offer
     peers = [replace(node, labels={**node.labels, ZONE: zone}) if (zone := zone_of(node)) else node for node in present]
-    labels = {
-        key: value for key, value in labels_of_zone(offer.zone or None, peers, keys) if key not in offer.node.labels
-    }
+    of_zone = labels_of_zone(offer.zone or None, peers, keys)
+    labels = {key: value for key, value in of_zone if key not in offer.node.labels}
     shape = ",".join([offer.shape, *(f"label:{key}={value}" for key, value in labels.items())])
     return offer._replace(shape=shape, node=replace(offer.node, labels={**offer.node.labels, **labels}))
 
@@ -280,9 +271,8 @@ def _disambiguate_labels(offers: Sequence[Offer], selected: Sequence[str]) -> li
         by_label[offer.label].append((offer.zone, kind, offer_fields))
     result = list[Offer]()
     for offer, kind, offer_fields in zip(offers, kinds, fields, strict=True):
-        others = [
-            other for zone, other_kind, other in by_label[offer.label] if zone == offer.zone or other_kind != kind
-        ]
+        namesakes = by_label[offer.label]
+        others = [other for zone, other_kind, other in namesakes if zone == offer.zone or other_kind != kind]
         differing = {
             name: value for name, value in offer_fields.items() if any(other.get(name) != value for other in others)
         }
@@ -377,9 +367,7 @@ def _round_allocatable(node: Node, requested: set[str]) -> list[tuple[str, int]]
 
 
 def _parse_offers(shape: str, present: Sequence[Node], zones: Sequence[str]) -> Iterator[Offer]:
-    """Yield the offers for one *shape*: one per zone in *zones*, or a single one if the shape sets a zone or clones a
-    node.
-    """
+    """Yield an offer of *shape* for each of the *zones*, or a single one if it sets a zone or clones a node."""
     where, fields = Argument("shape", shape), dict(split_shape(shape))
     max_nodes = fields.pop("max", None) or fields.pop("count", None) or str(MAX_NODES)
     if not max_nodes.isdecimal():
@@ -490,9 +478,8 @@ class Offers:
         given = {csi.name: csi for csi in case.cluster.csi_nodes}
         cloned_csi_nodes = [replace(given[offer.like], name=offer.node.name) for offer in offers if offer.like in given]
         nodes = (*case.cluster.nodes, *(offer.node for offer in offers))
-        cluster, notes = with_missing_storage(
-            replace(case.cluster, nodes=nodes, csi_nodes=(*given.values(), *cloned_csi_nodes))
-        )
+        csi_nodes = (*given.values(), *cloned_csi_nodes)
+        cluster, notes = with_missing_storage(replace(case.cluster, nodes=nodes, csi_nodes=csi_nodes))
         kept_notes = [note for note in case.notes if self.present or note != NO_CLASS]
         self._case = replace(case, cluster=cluster, notes=tuple(dict.fromkeys((*kept_notes, *notes))))
 

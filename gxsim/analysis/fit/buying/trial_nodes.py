@@ -90,9 +90,8 @@ def _place_daemons(state: ClusterState, nodes: Sequence[int], profile: Scheduler
     for manager in build_instance_managers(state.cluster, (state.nodes[node] for node in nodes)):
         pod = create_trial_pod(state, manager.name, manager.template, owner=NO_OWNER)
         state.bind(pod, state.node_index[manager.node_name])
-    daemons: list[NewPod] = []
-    for node, owner in product(nodes, owners_of_kind(state, "DaemonSet")):
-        daemons += missing_daemons(state, owner, nodes=[node])
+    daemon_sets = product(nodes, owners_of_kind(state, "DaemonSet"))
+    daemons = [*missing_daemons(state, owner, nodes=[node]) for node, owner in daemon_sets]
     if pods := create_pods(state, daemons):
         PodPlacer(state, profile).place_pending(pods)
 

@@ -87,15 +87,11 @@ class AssignmentProgram:
             requested, current = np.flatnonzero(group.requests), self._present[row]
             for node in np.flatnonzero(group.allowed | (current > 0)).tolist():
                 max_pods = (problem.free[node, requested] // group.requests[requested]).min(initial=len(group.pods))
-                self.pods[row, node] = self.program.add_variable(
-                    int(max_pods if group.allowed[node] else current[node])
-                )
+                upper = max_pods if group.allowed[node] else current[node]
+                self.pods[row, node] = self.program.add_variable(int(upper))
             min_pods = len(group.pods) if present is None else int(current.sum())
-            self.program.add_constraint(
-                self.count_terms([row], range(len(current))),
-                lower=min_pods,
-                upper=len(group.pods) if takes_pending else min_pods,
-            )
+            total = self.count_terms([row], range(len(current)))
+            self.program.add_constraint(total, lower=min_pods, upper=len(group.pods) if takes_pending else min_pods)
         self._requests = np.array([group.requests for group in self.groups])
         for node in range(len(problem.free)):
             self.add_capacity_constraints(node)
@@ -142,9 +138,8 @@ class AssignmentProgram:
         """Return a binary variable that must be 1 if any of *nodes* has a pod of the group *row*."""
         if (row, nodes) not in self._indicators:
             self._indicators[row, nodes] = indicator = self.program.add_variable(1)
-            self.program.add_constraint(
-                [*self.count_terms([row], nodes), (indicator, -len(self.groups[row].pods))], upper=0
-            )
+            pods = len(self.groups[row].pods)
+            self.program.add_constraint([*self.count_terms([row], nodes), (indicator, -pods)], upper=0)
         return self._indicators[row, nodes]
 
     def _domains(self, codes: NDArray[np.intp]) -> Iterator[Nodes]:
@@ -162,9 +157,8 @@ class AssignmentProgram:
                 topologies.append(self._nodes.rows)
             for nodes in (nodes for codes in topologies for nodes in self._domains(codes)):
                 if row == other:
-                    self.program.add_constraint(
-                        self.count_terms([row], nodes), upper=max(1, self._count_present([row], nodes))
-                    )
+                    present = self._count_present([row], nodes)
+                    self.program.add_constraint(self.count_terms([row], nodes), upper=max(1, present))
                 else:
                     indicators = [(self._presence_variable(group, nodes), 1.0) for group in (row, other)]
                     present = sum(self._count_present([group], nodes) > 0 for group in (row, other))
@@ -177,9 +171,8 @@ class AssignmentProgram:
             return
         is_selected = [all(self.problem.selects(term, source, other) for term in terms) for other in state.templates]
         selected = [other for other, group in enumerate(self.groups) if is_selected[state.pod_template[group.pods[0]]]]
-        satisfying_nodes = set(
-            state.pod_node[state.pod_exists & np.array(is_selected)[state.pod_template]].tolist()
-        ) - {-1}
+        is_partner = state.pod_exists & np.array(is_selected)[state.pod_template]
+        satisfying_nodes = set(state.pod_node[is_partner].tolist()) - {-1}
         others = [other for other in selected if other != row]
         for codes in (self._nodes.topology(term.topology_key).codes for term in terms):
             self._forbid_nodes(row, np.flatnonzero(codes < 0).tolist())
@@ -190,9 +183,8 @@ class AssignmentProgram:
                 current_seeds += is_current_seed
                 seed = self.program.add_variable(int(is_current_seed or (row in selected and not satisfying_nodes)))
                 seeds.append(seed)
-                self.program.add_constraint(
-                    [*self.count_terms(others, nodes), (seed, 1), (self._presence_variable(row, nodes), -1)], lower=0
-                )
+                partners, is_here = self.count_terms(others, nodes), self._presence_variable(row, nodes)
+                self.program.add_constraint([*partners, (seed, 1), (is_here, -1)], lower=0)
             self.program.add_constraint([(seed, 1) for seed in seeds], upper=max(1, current_seeds))
 
     def _forbid_nodes(self, row: int, nodes: Sequence[int]) -> None:
@@ -210,28 +202,20 @@ class AssignmentProgram:
         self._forbid_nodes(row, np.flatnonzero(layout.topology.codes < 0).tolist())
         if not (selector and selector.requirements):
             return
-        templates = ((other, group.template) for other, group in enumerate(self.groups))
-        counted = [
-            other
-            for other, template in templates
-            if template.namespace == source.namespace and selector.matches(template.labels)
-        ]
+        neighbours = (other for other, group in enumerate(self.groups) if group.template.namespace == source.namespace)
+        counted = [other for other in neighbours if selector.matches(self.groups[other].template.labels)]
         domains = [*self._domains(layout.codes)]
-        staying = [int(constraint.counts[layout.codes[nodes[0]]]) for nodes in domains]
+        staying = {nodes: int(constraint.counts[layout.codes[nodes[0]]]) for nodes in domains}
         has_enough = len(domains) >= (constraint.rule.min_domains or 1)
         # With fewer than minDomains domains, the global minimum counts as 0.
         min_count = self.program.add_variable(len(self.problem.state.pod_names) if has_enough else 0)
-        current_counts = (
-            fixed_pods + self._count_present(counted, nodes) for nodes, fixed_pods in zip(domains, staying, strict=True)
-        )
+        current_counts = (staying[nodes] + self._count_present(counted, nodes) for nodes in domains)
         current_min = min(current_counts, default=0) if has_enough else 0
-        for nodes, fixed_pods in zip(domains, staying, strict=True):
+        for nodes, fixed_pods in staying.items():
             present = self._count_present([row], nodes)
-            skew = max(
-                constraint.rule.max_skew, present * constraint.matches_itself + fixed_pods * (present > 0) - current_min
-            )
+            current_skew = present * constraint.matches_itself + fixed_pods * (present > 0) - current_min
+            skew = max(constraint.rule.max_skew, current_skew)
             self.program.add_constraint([*self.count_terms(counted, nodes, -1), (min_count, 1)], upper=fixed_pods)
             pods = self.count_terms([row] if constraint.matches_itself else [], nodes)
-            self.program.add_constraint(
-                [*pods, (self._presence_variable(row, nodes), fixed_pods), (min_count, -1)], upper=skew
-            )
+            is_here = self._presence_variable(row, nodes)
+            self.program.add_constraint([*pods, (is_here, fixed_pods), (min_count, -1)], upper=skew)

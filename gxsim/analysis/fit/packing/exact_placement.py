@@ -45,16 +45,13 @@ class ExactPlacementSolver:
         return self._solve(model, [variable], value)
 
     def minimise_moves(self, goal: str, value: int, moves: int) -> PlacementSolution:
-        """Search for the placement with the fewest moves that reaches *value* for *goal*, among those with fewer than
-        *moves*.
-        """
+        """Search for the placement that reaches *value* for *goal* with the fewest moves, and fewer than *moves*."""
         model, _ = self._build_model(goal, value)
         leaving = []
         for unit, node in np.argwhere(self._present).tolist():
-            leaving.append(model.program.add_variable(int(self._present[unit, node])))
-            model.program.add_constraint(
-                [(int(model.pods[unit, node]), 1), (leaving[-1], 1)], lower=self._present[unit, node]
-            )
+            present = int(self._present[unit, node])
+            leaving.append(model.program.add_variable(present))
+            model.program.add_constraint([(int(model.pods[unit, node]), 1), (leaving[-1], 1)], lower=present)
         model.program.add_constraint([(variable, 1) for variable in leaving], upper=moves - 1)
         return self._solve(model, leaving, moves)
 
@@ -65,9 +62,8 @@ class ExactPlacementSolver:
         program, metric = model.program, model.program.add_variable(max_value)
         units, requests = range(len(problem.groups)), np.array([group.requests for group in problem.groups])
         if goal == PENDING_PODS:
-            program.add_constraint(
-                [*model.count_terms(units, range(len(layout.removable))), (metric, 1)], lower=len(layout.places)
-            )
+            placed = model.count_terms(units, range(len(layout.removable)))
+            program.add_constraint([*placed, (metric, 1)], lower=len(layout.places))
         elif goal == NODES:
             kept = {node: program.add_variable(1) for node in np.flatnonzero(layout.removable).tolist()}
             for node, is_kept in kept.items():
@@ -90,9 +86,8 @@ class ExactPlacementSolver:
         model.program.minimise(objective)
         solution = model.program.solve(MAX_BRANCHES)
         bound = math.ceil(min(limit, max(0.0, solution.bound)) - 1e-6)
-        return PlacementSolution(
-            None if solution.values is None else self._assign_pods(model.counts(solution.values)), bound
-        )
+        places = None if solution.values is None else self._assign_pods(model.counts(solution.values))
+        return PlacementSolution(places, bound)
 
     def _assign_pods(self, counts: Ints) -> Ints:
         """Convert pod *counts* of shape (groups, nodes) into a node for each pod, moving as few pods as possible."""

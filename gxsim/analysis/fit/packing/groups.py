@@ -26,9 +26,7 @@ NO_LIMIT = 2**30  # for a node without an attach limit for a CSI driver
 
 
 class InterchangeablePods(NamedTuple):
-    """Interchangeable pods: their indices, ``template`` and ``requests`` vector, and a mask of the nodes that accept
-    one.
-    """
+    """The indices of pods, their ``template`` and ``requests`` vector, and a mask of the nodes that accept one."""
 
     pods: list[int]
     template: PodTemplate
@@ -80,9 +78,8 @@ class PackingProblem(NamedTuple):
         """Return True if no two pods of *group* can share a domain of the topology *key* (by default a node)."""
         template = group.template
         terms = (term for term in template.pod_anti_affinity.required if term.topology_key == key)
-        return (bool(template.host_ports) and key == HOSTNAME) or any(
-            self.selects(term, template, template) for term in terms
-        )
+        shares_port = bool(template.host_ports) and key == HOSTNAME
+        return shares_port or any(self.selects(term, template, template) for term in terms)
 
 
 def build_packing_problem(state: ClusterState, profile: SchedulerProfile) -> PackingProblem:
@@ -91,18 +88,13 @@ def build_packing_problem(state: ClusterState, profile: SchedulerProfile) -> Pac
     filters = [name for name in enabled_filters(profile) if name != PodTopologySpread.name]
     unscored = profile.without_scoring()
     without_spread = Framework(state, replace(unscored, filters=tuple(filters)))
-    without_affinity = Framework(
-        state, replace(unscored, filters=tuple(name for name in filters if name != InterPodAffinity.name))
-    )
+    filters = [name for name in filters if name != InterPodAffinity.name]
+    without_affinity = Framework(state, replace(unscored, filters=tuple(filters)))
     limits = {csi.name: csi.limits for csi in state.cluster.csi_nodes}
     drivers = sorted({driver for node_limits in limits.values() for driver in node_limits})
-    pvc_users = Counter(
-        (pod_template.namespace, name)
-        for pod in pods
-        for pod_template in [state.template_of(pod)]
-        for name in pod_template.claims
-    )
-    devices = DeviceCounts(state, (state.template_of(pod) for pod in pods))
+    templates = [state.template_of(pod) for pod in pods]
+    pvc_users = Counter((template.namespace, name) for template in templates for name in template.claims)
+    devices = DeviceCounts(state, templates)
     groups, cache = dict[Hashable, InterchangeablePods](), dict[tuple[int, int], InterchangeablePods]()
     for pod in pods:
         template, owner = state.template_of(pod), int(state.pod_owner[pod])
@@ -124,7 +116,6 @@ def build_packing_problem(state: ClusterState, profile: SchedulerProfile) -> Pac
             cache[cache_key] = groups.setdefault(key, InterchangeablePods([], template, requests, allowed))
         cache[cache_key].pods.append(pod)
     volumes = [[limits.get(node.name, {}).get(driver, NO_LIMIT) for driver in drivers] for node in state.nodes]
-    free = np.hstack(
-        [np.maximum(state.allocatable - state.requested, 0), np.array(volumes, np.int64), devices.count_free()]
-    )
+    unrequested = np.maximum(state.allocatable - state.requested, 0)
+    free = np.hstack([unrequested, np.array(volumes, np.int64), devices.count_free()])
     return PackingProblem(state, profile, [*groups.values()], free * state.node_exists[:, None])

@@ -98,9 +98,7 @@ class MixChecker:
         self.free = self._patterns.free
         # For column generation, kinds form one class if the same pods fit them, regardless of zone and price.
         classes = dict[Hashable, int]()
-        keys = (
-            (free.tobytes(), allowed_sizes.tobytes()) for free, allowed_sizes in zip(self.free, allowed.T, strict=True)
-        )
+        keys = [(self.free[kind].tobytes(), allowed[:, kind].tobytes()) for kind in range(len(nodes))]
         self._class_by_kind = np.array([classes.setdefault(key, len(classes)) for key in keys])
         firsts = np.unique(self._class_by_kind, return_index=True)[1]
         self._classes = PatternSolver(requests, allowed[:, firsts], self.free[firsts])
@@ -125,9 +123,8 @@ class MixChecker:
         for zone in sorted({self.zones[kind] for kind in used_kinds} - {""}) if self.survive.zone else ():
             yield SurvivingNodes(counts * (zones != zone), np.zeros_like(counts), zone)
         if len(used_kinds) > MAX_KINDS:
-            used_kinds = sorted(
-                {max(used_kinds, key=lambda kind: self.free[kind, resource]) for resource in (CPU, MEMORY)}
-            )
+            roomiest = {max(used_kinds, key=lambda kind: self.free[kind, resource]) for resource in (CPU, MEMORY)}
+            used_kinds = sorted(roomiest)
         for kinds in combinations_with_replacement(used_kinds, self.survive.nodes):
             if ((failed := np.bincount(np.array(kinds, np.intp), minlength=len(counts))) <= counts).all():
                 yield SurvivingNodes(counts - failed, failed)
@@ -139,13 +136,11 @@ class MixChecker:
 
         *counts* and each result hold the number of nodes of each kind.
         """
-        all_surviving = (surviving.counts for surviving in self.enumerate_failures(counts))
-        return [
-            *{
-                (self._by_class(surviving) if self.is_node_local else surviving).tobytes(): surviving
-                for surviving in all_surviving
-            }.values()
-        ]
+        distinct: dict[bytes, Ints] = {}
+        for surviving in self.enumerate_failures(counts):
+            key = self._by_class(surviving.counts) if self.is_node_local else surviving.counts
+            distinct[key.tobytes()] = surviving.counts
+        return list(distinct.values())
 
     def cheapest(self, mixes: MixSolver, *, by_patterns: bool = False) -> Ints | None:
         """Return the cheapest node counts per node type that pass the capacity checks, or None if none do.
@@ -162,8 +157,7 @@ class MixChecker:
         return counts
 
     def is_ruled_out(self, counts: Ints, mixes: MixSolver | None = None, *, by_patterns: bool = False) -> bool:
-        """Return True if the mix *counts* is proven too small by resource totals or, with *by_patterns*, by column
-        generation.
+        """Return True if resource totals or, with *by_patterns*, column generation prove the mix *counts* too small.
 
         If *mixes* is given, the violated cuts are added to it.
         """
@@ -175,16 +169,10 @@ class MixChecker:
         # by giving up another kind, one kind at a time.
         for surviving in sorted(self.enumerate_failures(counts), key=lambda surviving: bool(surviving.failed.any())):
             demand = self._demand_after_failure(surviving.counts, counts, is_zone=bool(surviving.zone))
-            anti_affinity = (
-                self._anti_affinity_cuts
-                if (surviving.counts == counts).all()
-                else self._anti_affinity_cuts_after_failure
-            )
-            cuts = [
-                cut
-                for cut in (*self._patterns.resource_cuts(demand), *anti_affinity)
-                if cut.is_violated_by(surviving.counts)
-            ]
+            is_intact = (surviving.counts == counts).all()
+            anti_affinity = self._anti_affinity_cuts if is_intact else self._anti_affinity_cuts_after_failure
+            candidates = (*self._patterns.resource_cuts(demand), *anti_affinity)
+            cuts = [cut for cut in candidates if cut.is_violated_by(surviving.counts)]
             if not cuts and by_patterns and isinstance(cover := self._cover(demand, surviving.counts), Cut):
                 cuts = [Cut(cover.weights[self._class_by_kind], cover.minimum)]
             if mixes:
@@ -233,11 +221,8 @@ class MixChecker:
         Pods that are pinned to the failed nodes or zone are excluded.
         """
         allowed = self._patterns.allowed
-        is_stranded = (
-            self._is_pinned[:, int(is_zone)]
-            & allowed[:, counts > 0].any(axis=1)
-            & ~allowed[:, surviving > 0].any(axis=1)
-        )
+        loses_all_nodes = allowed[:, counts > 0].any(axis=1) & ~allowed[:, surviving > 0].any(axis=1)
+        is_stranded = self._is_pinned[:, int(is_zone)] & loses_all_nodes
         return np.asarray(self._demand * ~is_stranded, np.int64)
 
     def _build_anti_affinity_cuts(

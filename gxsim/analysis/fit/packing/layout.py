@@ -10,6 +10,7 @@ from numpy.typing import NDArray
 from gxsim.analysis.fit.packing.groups import Floats, Ints, PackingProblem
 from gxsim.analysis.fit.packing.patterns import MAX_SETS
 from gxsim.kube.state import CPU, MEMORY, PENDING
+from gxsim.util.grouping import group_by
 
 NODES, PENDING_PODS, LOAD = "nodes", "pending", "load"
 GOALS = (NODES, PENDING_PODS, LOAD)  # nodes in use, Pending pods, percent requested on the fullest node
@@ -60,14 +61,10 @@ class PodLayout:
         return np.asarray(100 * requested / self.allocatable * self.problem.state.node_exists[:, None])
 
     def free_below(self, percent: float) -> Ints:
-        """Return the capacity for movable pods, with shape (nodes, resources), that keeps each node's load below
-        *percent*.
-        """
+        """Return the (nodes, resources) capacity for movable pods that keeps each node's load below *percent*."""
         free, columns = self.problem.free.copy(), [CPU, MEMORY]
-        max_requests = (
-            np.floor((percent - ROUNDING) * self.allocatable / 100) - self.problem.state.requested[:, columns]
-        )
-        free[:, columns] = np.minimum(free[:, columns], max_requests)
+        max_requested = np.floor((percent - ROUNDING) * self.allocatable / 100)
+        free[:, columns] = np.minimum(free[:, columns], max_requested - self.problem.state.requested[:, columns])
         return free
 
     def metric(self, goal: str, places: Ints, used: Ints | None = None) -> int:
@@ -108,10 +105,9 @@ class PodLayout:
         A pod depends on a group that its required pod affinity selects, or a ``DoNotSchedule`` spread constraint that
         the group does not share.
         """
-        problem, keys, in_namespace = self.problem, defaultdict[int, set[str]](set), defaultdict[str, list[int]](list)
+        problem, keys = self.problem, defaultdict[int, set[str]](set)
         templates = [group.template for group in problem.groups]
-        for row, template in enumerate(templates):
-            in_namespace[template.namespace].append(row)
+        in_namespace = group_by(range(len(templates)), lambda row: templates[row].namespace)
         for source in templates:
             for term in source.pod_affinity.required:
                 for row in (row for row, other in enumerate(templates) if problem.selects(term, source, other)):
@@ -136,9 +132,8 @@ class PodLayout:
         for group in groups:
             confined[group.allowed.tobytes()] += 100.0 * len(group.pods) * group.requests[[CPU, MEMORY]]
         for group in {(group.requests.tobytes(), group.allowed.tobytes()): group for group in groups}.values():
-            bounds.append(
-                (staying + 100 * group.requests[[CPU, MEMORY]] / self.allocatable)[group.allowed].max(axis=1).min()
-            )
+            with_pod = staying + 100 * group.requests[[CPU, MEMORY]] / self.allocatable
+            bounds.append(with_pod[group.allowed].max(axis=1).min())
         sets = np.array([np.frombuffer(nodes, bool) for nodes in confined], bool).reshape(-1, len(staying))
         totals = np.array([*confined.values()]).reshape(-1, 2)
         for nodes in (self.is_usable, *sets[np.argsort(-totals[:, 0], kind="stable")[:MAX_SETS]]):
@@ -147,17 +142,14 @@ class PodLayout:
         return ceil_percent(max(bounds))
 
     def pending_lower_bound(self) -> int:
-        """Return a lower bound on the number of Pending pods, from each group's capacity and the total of each
-        resource.
-        """
+        """Return a lower bound on the Pending pods, from each group's capacity and the total of each resource."""
         free, candidates = self.relaxed.free, list[int]()
         for row in np.unique(self.group[self.places == PENDING]).tolist():
             group, pods = self.problem.groups[row], np.flatnonzero(self.group == row)
             requested, current_nodes = np.flatnonzero(group.requests), self.places[pods]
             max_per_node = 1 if self.problem.is_one_per_domain(group) else len(pods)
-            capacity = (
-                (free[:, requested] // group.requests[requested]).min(axis=1, initial=max_per_node)[group.allowed].sum()
-            )
+            per_node = (free[:, requested] // group.requests[requested]).min(axis=1, initial=max_per_node)
+            capacity = per_node[group.allowed].sum()
             taken = np.count_nonzero(group.allowed[current_nodes[current_nodes != PENDING]])
             candidates += pods[current_nodes == PENDING][: max(0, capacity - taken)].tolist()
         spare = (free - self.used(self.places))[self.is_usable].sum(axis=0)

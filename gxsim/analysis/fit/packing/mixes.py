@@ -53,15 +53,13 @@ class MixSolver:
         Dropping a kind entirely stays allowed, as it may help a topology spread constraint.
         """
         larger = [Cut(self._unit_vector(kind), mix[kind] + 1.0) for kind in np.flatnonzero(mix < self.max_counts)]
-        self._disjunctions.append(
-            [*larger, *(Cut(-self._unit_vector(kind), 0.0) for kind in np.flatnonzero(mix * (self.min_counts == 0)))]
-        )
+        dropped = [Cut(-self._unit_vector(kind), 0.0) for kind in np.flatnonzero(mix * (self.min_counts == 0))]
+        self._disjunctions.append([*larger, *dropped])
 
     def exclude_larger(self, mix: Ints) -> None:
         """Rule out every combination of nodes that has at least the count in *mix* of each node kind."""
-        self._disjunctions.append(
-            [Cut(-self._unit_vector(kind), 1.0 - mix[kind]) for kind in np.flatnonzero(mix > self.min_counts)]
-        )
+        kinds = np.flatnonzero(mix > self.min_counts)
+        self._disjunctions.append([Cut(-self._unit_vector(kind), 1.0 - mix[kind]) for kind in kinds])
 
     def cheapest(self) -> Ints | None:
         """Return the node counts of the cheapest remaining mix, or None if none was found."""
@@ -87,9 +85,8 @@ class MixSolver:
         """
         program = LinearProgram()
         for kind, cost in enumerate(costs.tolist()):
-            program.add_constraint(
-                [(program.add_variable(int(self.max_counts[kind]), cost=cost), 1)], lower=int(self.min_counts[kind])
-            )
+            count = program.add_variable(int(self.max_counts[kind]), cost=cost)
+            program.add_constraint([(count, 1)], lower=int(self.min_counts[kind]))
         for cuts in self._disjunctions:
             chosen = [program.add_variable(1) for _ in cuts]
             program.add_constraint([(indicator, 1) for indicator in chosen], lower=1)

@@ -77,28 +77,20 @@ class PatternSolver:
             if solution.values[0] > 1 - 1e-9:
                 break
             values, worth = np.maximum(solution.duals[:sizes], 0), -solution.duals[sizes:] + TOLERANCE
-            greedy = (
-                pattern
-                for kind in np.flatnonzero(counts).tolist()
-                for pattern in self._greedy_patterns(kind, values, demand)
-            )
+            greedy = (*self._greedy_patterns(kind, values, demand) for kind in np.flatnonzero(counts).tolist())
             if not (new := [pattern for pattern in greedy if pattern.pods @ values > worth[pattern.kind]]):
                 best = [self._solve_knapsack(kind, values, demand) for kind in range(len(counts))]
                 cut = Cut(np.array([bound for _, bound in best]), float(values @ demand))
                 if cut.is_violated_by(counts):
                     return cut
-                new = [
-                    pattern
-                    for pattern, _ in best
-                    if counts[pattern.kind] and pattern.pods @ values > worth[pattern.kind]
-                ]
+                exact = [pattern for pattern, _ in best if counts[pattern.kind]]
+                new = [pattern for pattern in exact if pattern.pods @ values > worth[pattern.kind]]
                 if not new or (exact_rounds := exact_rounds + 1) > MAX_EXACT_ROUNDS:
                     break
             self._known += new
         assert solution.values is not None
-        return [
-            (pattern, uses) for pattern, uses in zip(used, solution.values[1:].tolist(), strict=True) if uses > 1e-9
-        ]
+        cover = zip(used, solution.values[1:].tolist(), strict=True)
+        return [(pattern, uses) for pattern, uses in cover if uses > 1e-9]
 
     def fill_nodes(self, cover: Sequence[tuple[Pattern, float]], demand: Ints, kinds: Ints) -> Ints:
         """Round *cover* to pod counts with shape (sizes, nodes), for nodes of the given *kinds*.
@@ -162,9 +154,8 @@ class PatternSolver:
         for size, value in enumerate(values.tolist()):
             program.add_variable(int(max_pods[size]), cost=-value)
         for resource in np.flatnonzero(max_pods @ self.requests > self.free[kind]):
-            program.add_constraint(
-                enumerate((self.requests[:, resource] * (max_pods > 0) / self.free[kind, resource]).tolist()), upper=1
-            )
+            shares = self.requests[:, resource] * (max_pods > 0) / self.free[kind, resource]
+            program.add_constraint(enumerate(shares.tolist()), upper=1)
         solution = program.solve(200)
         ceiling = float(values @ max_pods)  # valid even if the solver fails
         if solution.values is None:

@@ -174,13 +174,11 @@ class Tenant:
     def at_peak(self) -> Tenant:
         """Return the tenant with every autoscaled workload at its HPA's maxReplicas."""
         max_replicas = {hpa.target: hpa.max_replicas for hpa in self.cluster.autoscalers}
-        workloads = tuple(
-            replace(workload, replicas=max_replicas.get(workload.full_key, workload.replicas))
-            if workload.replicas
-            else workload
-            for workload in self.cluster.workloads
-        )
-        return replace(self, cluster=replace(self.cluster, workloads=workloads))
+        workloads = []
+        for workload in self.cluster.workloads:
+            replicas = max_replicas.get(workload.full_key, workload.replicas)
+            workloads.append(replace(workload, replicas=replicas) if workload.replicas else workload)
+        return replace(self, cluster=replace(self.cluster, workloads=tuple(workloads)))
 
     def _namespaces(self) -> set[str]:
         """The names of all namespaces that the tenant defines or has objects in."""

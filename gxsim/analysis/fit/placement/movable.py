@@ -139,7 +139,7 @@ class _MoveBlockers:
 
     def __init__(self, state: ClusterState, held: Mapping[str, str], pinned: Mapping[int, Reason]):
         self.state, self.held, self.pinned = state, held, pinned
-        templates = map(state.template_of, state.bound_pods().tolist())
+        templates = (state.templates[row] for row in state.pod_template[state.bound_pods()].tolist())
         self._users = Counter((template.namespace, pvc) for template in templates for pvc in template.persistent_claims)
 
     def find(self, pod: int) -> Reason | None:

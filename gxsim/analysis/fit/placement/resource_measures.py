@@ -85,10 +85,8 @@ def resource_measures(model: Model) -> tuple[ResourceMeasure, ...]:
         by_pod = {}
         for pod in pods if state.cluster.measured.pods else ():
             if entry := pod_usage.for_pod(state, pod):
-                workload_amounts = usage(state, state.template_of(pod), pod_workload_key(state, pod))
-                by_pod[pod] = {
-                    name: amount - workload_amounts.get(name, 0) for name, amount in _usage_amounts(entry).items()
-                }
+                typical = usage(state, state.template_of(pod), pod_workload_key(state, pod))
+                by_pod[pod] = {name: amount - typical.get(name, 0) for name, amount in _usage_amounts(entry).items()}
         return by_pod
 
     return (
@@ -209,9 +207,8 @@ def copy_pods(
     pods = first + np.flatnonzero(_holds_resources(state)[first:])
     rows: dict[tuple[int, int, int], int] = {}  # template indices in the clone, by template and owner (or pod, if bare)
     templates = []
-    for pod, index, owner in zip(
-        pods.tolist(), state.pod_template[pods].tolist(), state.pod_owner[pods].tolist(), strict=True
-    ):
+    indices, owners = state.pod_template[pods].tolist(), state.pod_owner[pods].tolist()
+    for pod, index, owner in zip(pods.tolist(), indices, owners, strict=True):
         key = (index, owner, pod if owner == NO_OWNER else -1)
         if key not in rows:
             rows[key] = clone.template(rewrite(state.templates[index], pod_workload_key(state, pod)))

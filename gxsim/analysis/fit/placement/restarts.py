@@ -180,10 +180,9 @@ class _RestartChecker:
         stored = self.admission.mutate(self.state, replacement.template, replacement.owner)
         obstacles |= self._check_admission(pods, replacement, stored, key)
         admitted = [pod for pod in pods if pod not in obstacles]
-        unknowns = self._scheduling_unknowns(stored)
-        unknowns += [
-            UnknownRequirement("new volume", f"a volume for the new PVC {pvc.key}") for pvc in replacement.claims
-        ]
+        unknowns = list(self._scheduling_unknowns(stored))
+        for pvc in replacement.claims:
+            unknowns.append(UnknownRequirement("new volume", f"a volume for the new PVC {pvc.key}"))
         if admitted and not unknowns:
             unplaced = dict(self._check_scheduling(admitted, stored, key))
             if self.cluster.pods_of_absent_nodes and any(obstacle.stage == SCHEDULER for obstacle in unplaced.values()):
@@ -288,7 +287,7 @@ class _RestartChecker:
             place = ObjectField(("Node", "", node.name), ("spec", NODE_FIELDS[plugin]))
         new_node = self.new_nodes.predict_for_template(stored, replaces=pod)
         if new_node.is_possible and not volume_blocker(self.state, pod):
-            message += f"; it waits for {new_node.autoscaler} to add a node"
+            message = f"{message}; it waits for {new_node.autoscaler} to add a node"
             return RestartObstacle(SCHEDULER, message, place, stops=False)
         if new_node.refusal:
             message = f"{message}; {refusal_reason(new_node.refusal)}"
@@ -370,14 +369,12 @@ class _RestartChecker:
         if stored.manifest and cluster.runtime_classes is None and (name := runtime_class(stored)):
             yield UnknownRequirement("RuntimeClass", f"RuntimeClass {name}")
 
-    def _scheduling_unknowns(self, stored: PodTemplate) -> list[UnknownRequirement]:
-        """Return the scheduling gates and custom scheduler that make it unknown whether the replacement gets a node."""
-        unknowns = [
-            UnknownRequirement("scheduling gate", f"scheduling gate {gate}") for gate in stored.scheduling_gates
-        ]
+    def _scheduling_unknowns(self, stored: PodTemplate) -> Iterator[UnknownRequirement]:
+        """Yield the scheduling gates and custom scheduler that make it unknown whether the replacement gets a node."""
+        for gate in stored.scheduling_gates:
+            yield UnknownRequirement("scheduling gate", f"scheduling gate {gate}")
         if stored.scheduler_name != self.scheduler_name:
-            unknowns.append(UnknownRequirement("scheduler", f"scheduler {stored.scheduler_name}"))
-        return unknowns
+            yield UnknownRequirement("scheduler", f"scheduler {stored.scheduler_name}")
 
     @cached_property
     def _one_off(self) -> NDArray[np.bool_]:

@@ -64,9 +64,8 @@ def build_storage_tables(placed: Placed, grouping: Grouping, namespace: str = ""
     claims = [claim for claim in placed.state.storage.claims.values() if not (claim.assumed or claim.missing)]
     claims = [claim for claim in claims if namespace in ("", claim.namespace)]
     supply = StorageSupply(placed)
-    return StorageTables(
-        _sum_by_group(placed, claims, grouping), _sum_by_class(placed.state, claims, supply), supply.tabulate()
-    )
+    requests, by_class = _sum_by_group(placed, claims, grouping), _sum_by_class(placed.state, claims, supply)
+    return StorageTables(requests, by_class, supply.tabulate())
 
 
 def _sum_by_group(placed: Placed, claims: Sequence[Claim], grouping: Grouping) -> Table[StorageRequestRow]:

@@ -185,9 +185,7 @@ def _advise_on_node_failure(result: Sizing, change_again: ChangeAgain) -> Iterat
     assert case is not None
     if proposal is None:
         command = gxsim_command("size", Option("--survive", "node"), *result.arguments.options)
-        yield Fix(
-            Label.TO_DO, "Add the nodes that the command below finds.", (Concern.NODE_FAILURE,), commands=(command,)
-        )
+        yield _to_do(Concern.NODE_FAILURE, "Add the nodes that the command below finds.", command)
         return
 
     def ask(changed: ChangedCluster) -> TrialReply:
@@ -214,12 +212,8 @@ def _advise_on_load(result: Sizing, load: LoadChanges, ask_again: AskAgain) -> l
     has_options = result.present and not (result.replaced_pool or result.raised_quotas or result.replica_caps)
     changes = (*list_new_nodes(added), *list_changes(load.changes)) if has_options else ()
     measure = Measure(LOAD_CHANGES.name)
-    finding = TrialFinding(
-        (SizeConcern.LOAD,),
-        (measure,),
-        [Fix(Label.TO_DO, text, changes=changes)],
-        lambda *_: "then they carry this load",
-    )
+    candidates = [Fix(Label.TO_DO, text, changes=changes)]
+    finding = TrialFinding((SizeConcern.LOAD,), (measure,), candidates, lambda *_: "then they carry this load")
 
     def ask(changed: ChangedCluster) -> TrialReply:
         again = ask_again(changed.changes)
@@ -249,13 +243,9 @@ def _advise_on_removal(result: Sizing) -> Fix:
         return Fix(Label.TO_DO, text + ".", subjects, changes=changes)
     cost = format_monthly_cost(removed)
     measures = (Measure(MIXES.name, "", (("shape", name), ("plan", REMOVED))) for name in names)
-    return Fix(
-        Label.FIX,
-        text + (f" (saves {cost})." if cost else " (then all pods still fit)."),
-        subjects,
-        changes=changes,
-        findings=tuple(MeasuredFinding(measure, 1, 0) for measure in measures),
-    )
+    findings = tuple(MeasuredFinding(measure, 1, 0) for measure in measures)
+    text += f" (saves {cost})." if cost else " (then all pods still fit)."
+    return Fix(Label.FIX, text, subjects, changes=changes, findings=findings)
 
 
 def _advise_on_scale_down(result: Sizing) -> Fix | None:
@@ -422,8 +412,7 @@ def _advise_on_usage(result: Sizing) -> Iterator[Fix]:
         yield Fix(Label.NEEDS, text, (SizeConcern.USAGE,))
     if result.requests:
         action = f"Set the new requests of {counted(len(result.requests), 'workload')}. To get them as patches, add "
-        text = Sentence(action, Option("--out", "FOLDER"), ".")
-        yield _to_do(SizeConcern.REQUESTS, text)
+        yield _to_do(SizeConcern.REQUESTS, Sentence(action, Option("--out", "FOLDER"), "."))
 
 
 def _advise_on_verification(result: Sizing) -> Iterator[Fix]:
@@ -504,9 +493,8 @@ def _describe_shape_fix(no_fit: NoFittingNodes, shortage: PendingPods, *, has_pa
     if lacking := [count for count in counts if count[0].constraint in SHORTAGES]:
         is_too_large = Constraint.RESOURCE in shortage.constraints
         ending = f", or lower the requests of {shortage.workload}." if is_too_large else "."
-        return Sentence(
-            f"Offer a node with more {listed(list_blockers(lacking, all_nodes=False))} with ", SHAPE, ending
-        )
+        resources = listed(list_blockers(lacking, all_nodes=False))
+        return Sentence(f"Offer a node with more {resources} with ", SHAPE, ending)
     rules = listed(list_blockers(counts, all_nodes=False)) or "its constraints"
     return Sentence(f"Change {shortage.workload}, or offer a ", SHAPE, f" that suits it (blocked by {rules}).")
 

@@ -134,9 +134,8 @@ def _choose_next_step(result: Sizing) -> NextStep | None:
     fixes = list_fixes(result.fixes)
     tried = [fix for fix in select_fixes(fixes, [Concern.NODE_FAILURE]) if fix.label is Label.FIX]
     if tried and result.idle and IdlePart.WITHHELD in group_by_part(result.idle):
-        command = gxsim_command(
-            "size", *(Option(item.flag, item.value) for item in tried[0].changes), *result.arguments.options
-        )
+        changes = [Option(change.flag, change.value) for change in tried[0].changes]
+        command = gxsim_command("size", *changes, *result.arguments.options)
         return NextStep("Simulate the fix, which copies a node, and see whether others can then be removed", command)
     if (result.lacks_n_minus_1 and result.pending_fix and not tried) or _replaces_without_spare(result):
         command = gxsim_command("size", Option("--survive", "node"), *result.arguments.options)

@@ -135,7 +135,7 @@ def group_by_part(idle: Table[IdlePartRow]) -> dict[IdlePart, list[IdlePartRow]]
     unit = IdleUnit.of(idle)
     rows = sorted((entry for entry in idle.records() if entry.percent), key=lambda entry: -unit.measure(entry))
     groups = {part: [entry for entry in rows if entry.part == part] for part in IdlePart}
-    return {part: list(entries) for part, entries in groups.items() if entries}
+    return {part: entries for part, entries in groups.items() if entries}
 
 
 def idle_grid(result: Sizing, idle: Table[IdlePartRow]) -> Grid:

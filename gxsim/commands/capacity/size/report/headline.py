@@ -119,10 +119,8 @@ def describe_no_fit(result: Sizing) -> str:
     assert no_fit is not None
     if result.pool_limits:
         by_pool = {limit.pool.partition("/")[0]: limit.nodes for limit in result.pool_limits.records()}
-        nodes = counted(sum(by_pool.values()), "new node")
-        return (
-            f"It takes {nodes} in pool {join_names(list(by_pool), 44)} {describe_goal(result)}, which a limit forbids."
-        )
+        nodes, pools = counted(sum(by_pool.values()), "new node"), join_names(list(by_pool), 44)
+        return f"It takes {nodes} in pool {pools} {describe_goal(result)}, which a limit forbids."
     if no_fit.lacks_shapes:
         return "The pods need workers, and the cluster has only control-plane nodes."
     if shortage is None or not shortage.reason:

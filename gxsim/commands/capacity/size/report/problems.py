@@ -92,9 +92,8 @@ def _list_admission_problems(result: Sizing) -> Iterator[CapacityProblem]:
     if workloads := result.unattached:
         lead = f"{counted(len(workloads), 'pod')} of {_name(workloads)} cannot attach a ReadWriteOnce volume."
         why = "Its ReadWriteOnce volume is attached to another node."
-        yield CapacityProblem(
-            (SizeConcern.UNATTACHED,), Verdict.DEGRADED, f"{_name(workloads)}: cannot start", why, lead
-        )
+        title = f"{_name(workloads)}: cannot start"
+        yield CapacityProblem((SizeConcern.UNATTACHED,), Verdict.DEGRADED, title, why, lead)
     if rejected := sorted(result.beginning.refused.records(), key=lambda entry: -entry.missing):
         names, pods = [entry.workload for entry in rejected], sum(entry.missing for entry in rejected)
         title = f"{_name(names)}: {counted(pods, 'pod')} {plural(pods, 'is', 'are')} rejected"
@@ -118,9 +117,8 @@ def _describe_not_replaced(result: Sizing, harm: Verdict) -> CapacityProblem:
     names, (first, cause) = _name(list(result.not_replaced)), next(iter(result.not_replaced.items()))
     why = f"Admission would reject a new pod of {first}: {cause.rstrip('.')}."
     lead = f"Pods of {names} cannot be recreated after a failure."
-    return CapacityProblem(
-        (SizeConcern.NOT_REPLACED,), harm, f"{names}: cannot be recreated after a failure", why, lead
-    )
+    title = f"{names}: cannot be recreated after a failure"
+    return CapacityProblem((SizeConcern.NOT_REPLACED,), harm, title, why, lead)
 
 
 def _list_plan_problems(result: Sizing) -> Iterator[CapacityProblem]:
@@ -132,10 +130,8 @@ def _list_plan_problems(result: Sizing) -> Iterator[CapacityProblem]:
     elif overload := result.overload:
         names = _name([str(entry.workload) for entry in overload.workloads])
         when = f" after a {overload.failure.kind} failure" if overload.failure else ""
-        why = [
-            f"The load is limited by {name_bottleneck(overload.workloads[0].bottleneck)}.",
-            *describe_shortfall(overload),
-        ]
+        limit = f"The load is limited by {name_bottleneck(overload.workloads[0].bottleneck)}."
+        why = [limit, *describe_shortfall(overload)]
         title, lead = f"{names}: overloaded at this load{when}", f"This load overloads {names}{when}."
         yield CapacityProblem((SizeConcern.OVERLOAD,), Verdict.AT_RISK, title, join_sentences(why), lead)
     elif result.load_changes and (decisions := result.load_changes.decisions):
@@ -167,9 +163,8 @@ def _describe_order(result: Sizing) -> CapacityProblem:
     names = _name(result.order_check.workloads)
     lead = "" if result.is_enough else f"Even with this plan, a failure can leave {names} Pending."
     why = _explain_order(result.order_check.recommended.shortages[0])
-    return CapacityProblem(
-        (SizeConcern.ORDER,), Verdict.AT_RISK, f"{names}: can stay Pending after a failure", why, lead
-    )
+    title = f"{names}: can stay Pending after a failure"
+    return CapacityProblem((SizeConcern.ORDER,), Verdict.AT_RISK, title, why, lead)
 
 
 def _explain_order(shortage: OrderShortageRow) -> str:
@@ -181,9 +176,8 @@ def _list_missing_input(result: Sizing) -> Iterator[CapacityProblem]:
     if len(result.currencies) > 1 and result.state is not None:
         why = f"The prices are in {listed([*filter(None, result.currencies)])}, so the plan only has the fewest nodes."
         lead = "The cheapest plan is unknown, because prices are in several currencies."
-        yield CapacityProblem(
-            (SizeConcern.CURRENCIES,), Verdict.UNKNOWN, "The shapes: prices cannot be compared", why, lead
-        )
+        title = "The shapes: prices cannot be compared"
+        yield CapacityProblem((SizeConcern.CURRENCIES,), Verdict.UNKNOWN, title, why, lead)
     if result.lacks_usage:
         why, lead = "The input holds no measured usage of pods.", "Requests cannot be right-sized without usage."
         yield CapacityProblem((SizeConcern.USAGE,), Verdict.UNKNOWN, "Requests: cannot be right-sized", why, lead)
@@ -231,17 +225,14 @@ def list_steps(result: Sizing, fixes: Sequence[Fix]) -> Iterator[CapacityProblem
 
 
 def _describe_no_fit(result: Sizing) -> CapacityProblem:
-    keys = (SizeConcern.NO_FIT,)
     if result.pool_limits:
         pools = listed(list(dict.fromkeys(limit.pool for limit in result.pool_limits.records())), 2)
-        return CapacityProblem(
-            keys, Verdict.BLOCKED, f"Pool {pools}: may not grow enough", "No node is added beyond a limit."
-        )
-    if result.shortage is None or not result.shortage.reason:
-        return CapacityProblem(
-            keys, Verdict.BLOCKED, "The cluster: no set of these nodes is enough", describe_no_fit(result)
-        )
-    return CapacityProblem(keys, Verdict.BLOCKED, title_pending(result.shortage), explain_pending(result.shortage))
+        title, why = f"Pool {pools}: may not grow enough", "No node is added beyond a limit."
+    elif result.shortage and result.shortage.reason:
+        title, why = title_pending(result.shortage), explain_pending(result.shortage)
+    else:
+        title, why = "The cluster: no set of these nodes is enough", describe_no_fit(result)
+    return CapacityProblem((SizeConcern.NO_FIT,), Verdict.BLOCKED, title, why)
 
 
 def _describe_node_failure(result: Sizing) -> CapacityProblem:
@@ -265,9 +256,8 @@ def _describe_addition(result: Sizing) -> CapacityProblem:
     if result.redundancy_saving:
         why.append(describe_redundancy_saving(result.redundancy_saving))
     elif result.spare_nodes:
-        why.append(
-            f"You can skip {counted(result.spare_nodes, 'node')} if pods may wait for the autoscaler after a failure."
-        )
+        nodes = counted(result.spare_nodes, "node")
+        why.append(f"You can skip {nodes} if pods may wait for the autoscaler after a failure.")
     harm = Verdict.AT_RISK if result.needs_nodes else Verdict.OK
     return CapacityProblem((SizeConcern.ADDITION,), harm, title, join_sentences(why))
 
@@ -360,12 +350,11 @@ def find_assumption(result: Sizing) -> Assumption | None:
 
 def _describe_other_harm(verification: SavingVerification) -> Iterator[str]:
     """Yield a sentence on the worst violation that a plan adds besides overloads, with its cause."""
-    others = [
-        violation for violation in verification.new_violations if violation.impact.effect is not Effect.OVERLOADED
-    ]
-    for violation in others[:1]:
-        cause = brief_text(violation.impact.reason)
-        yield f"Also, {violation}: {cause}." if cause else f"Also, {violation}."
+    for violation in verification.new_violations:
+        if violation.impact.effect is not Effect.OVERLOADED:
+            cause = brief_text(violation.impact.reason)
+            yield f"Also, {violation}: {cause}." if cause else f"Also, {violation}."
+            return
 
 
 def _describe_problem(verification: SavingVerification) -> str:

@@ -5,7 +5,7 @@ from functools import partial
 
 from gxsim.analysis.capacity.sizing.mix_table import ResilienceRow
 from gxsim.analysis.capacity.sizing.result import Sizing
-from gxsim.analysis.capacity.sizing.surplus_tables import IdlePart
+from gxsim.analysis.capacity.sizing.surplus_tables import IdlePart, IdlePartRow
 from gxsim.commands.capacity.size.report.foot import NO_NODES
 from gxsim.commands.capacity.size.report.grids import (
     FAILURES,
@@ -17,6 +17,7 @@ from gxsim.commands.capacity.size.report.grids import (
     name_part,
 )
 from gxsim.loader.nodes.prices import format_money
+from gxsim.model.base.table import Table
 from gxsim.report.capacity.node_blocks import draw_nodes
 from gxsim.report.capacity.node_contents import ADDED, collect_contents
 from gxsim.report.charts.bar_rows import Bar, BarRow, Key, draw_bar_chart
@@ -43,7 +44,7 @@ def draw_sizing(result: Sizing, canvas: Canvas) -> None:
     if result.resilience is not None:
         _draw_resilience(result, result.resilience.records(), canvas)
     elif result.idle is not None:
-        _draw_idle(result, canvas)
+        _draw_idle(result, result.idle, canvas)
     else:
         draw_planned_nodes(result, canvas)
 
@@ -124,10 +125,8 @@ def _bar_row(result: Sizing, level: ResilienceRow, is_priced: bool) -> BarRow:
     return BarRow(failure, [bar for bar in bars if bar.end > bar.start], text)
 
 
-def _draw_idle(result: Sizing, canvas: Canvas) -> None:
-    """Draw the idle capacity of each pool of *result*, which must have the table ``idle``."""
-    idle = result.idle
-    assert idle is not None
+def _draw_idle(result: Sizing, idle: Table[IdlePartRow], canvas: Canvas) -> None:
+    """Draw the *idle* capacity of each pool of *result*."""
     unit, parts = IdleUnit.of(idle), group_by_part(idle)
     keys = {}
     for part, entries in parts.items():
@@ -141,9 +140,8 @@ def _draw_idle(result: Sizing, canvas: Canvas) -> None:
             bars.append(Bar(end, end + unit.measure(entry), keys[IdlePart(entry.part)]))
             end = bars[-1].end
         percent = sum(entry.percent for entry in entries)
-        rows.append(
-            BarRow(pool, bars or [Bar(0, 0, Key("", "line"))], f"{unit.format(end)} ({percent:.0f}% of the pool)")
-        )
+        label = f"{unit.format(end)} ({percent:.0f}% of the pool)"
+        rows.append(BarRow(pool, bars or [Bar(0, 0, Key("", "line"))], label))
     rows.sort(key=lambda row: -row.bars[-1].end)
 
     per_month = f"{unit.currency} a month".strip()
