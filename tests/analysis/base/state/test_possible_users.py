@@ -2,7 +2,10 @@
 
 import pytest
 
+import gxsim
+from gxsim.analysis.fit.placement.place import place_case
 from gxsim.commands.changes.check.rules import access_rules, selector_rules
+from gxsim.commands.changes.review.base.inspection import Inspection
 from tests.support import builders as b
 from tests.support.check_rules import check_with
 
@@ -73,9 +76,10 @@ def test_an_escalation_is_not_closed_at_an_account_with_unknown_users(tmp_path, 
     reference = ADMIN | {"kind": "Role", "name": "tokens"}
     # Removing one of the two bindings closes nothing.
     bindings = [b.resource("RoleBinding", key, roleRef=reference, subjects=subjects) for key in ("ci/a", "ci/b")]
-    result = check_with(write_snapshot(tmp_path, role, *bindings, **header), access_rules)
-    assert result.best_cut is not None
-    assert ("ci/deploy" in result.best_cut.advice) == is_unbound
+    case = gxsim.load(write_snapshot(tmp_path, role, *bindings, **header))
+    escalation = Inspection(place_case(case), case.objects).escalation
+    step, _ = escalation.find_best_fix(list(escalation.paths))
+    assert ("ci/deploy" in step.advice) == is_unbound
 
 
 def test_an_account_that_pods_use_is_never_simply_unbound(tmp_path):

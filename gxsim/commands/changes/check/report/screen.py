@@ -15,7 +15,7 @@ from gxsim.commands.changes.check.problems import CheckProblem
 from gxsim.commands.changes.check.rules.access_rules import ESCALATION
 from gxsim.commands.changes.check.rules.workload_rules import PINNED
 from gxsim.commands.changes.review.file_line import FileLine
-from gxsim.commands.changes.review.findings import ACCEPTED, ERROR, NOT_READY, UNRENDERED, WARNING, Finding
+from gxsim.commands.changes.review.findings import ACCEPTED, ERROR, NOT_READY, UNRENDERED, Finding
 from gxsim.commands.changes.review.report.finding_risks import finding_risk
 from gxsim.commands.changes.review.report.findings import (
     count_severities,
@@ -30,6 +30,7 @@ from gxsim.commands.changes.review.report.findings import (
 from gxsim.commands.changes.review.report.unchecked import name_releases, unrendered_caveat, unrendered_document
 from gxsim.kube.state import ClusterState, pod_workload_key
 from gxsim.model.base.notes import CAPACITY_NOT_JUDGED, GapReason
+from gxsim.model.k8s.names import name_in, namespace_in
 from gxsim.report.capacity.names import MAX_TWO_LINES, first_that_fits, join_names
 from gxsim.report.common.answer import Answer, Essential
 from gxsim.report.common.assumed import assumed_caveats
@@ -44,6 +45,7 @@ from gxsim.report.failures.cause_risks import CauseRisks
 from gxsim.report.failures.risks import GENERATED_SUFFIX
 from gxsim.report.text.grid import Grid, Heading, row
 from gxsim.report.text.table_drawing import draw_table
+from gxsim.util.grouping import group_by
 from gxsim.util.sentences import Option, Sentence, gxsim_command
 from gxsim.util.units import counted
 
@@ -203,7 +205,7 @@ def _describe_stalling_rollouts(
     checked: CheckResult, ranked: Sequence[FindingRisk], risks: Sequence[Risk]
 ) -> list[str]:
     """Name the workloads whose next rollout can stall, unless the blocks of *risks* already say so of each."""
-    stalls = [item for item in checked.all_findings if item.stalls_rollout and item.severity in (ERROR, WARNING)]
+    stalls = [item for item in checked.all_findings if item.stalls_rollout and item.needs_action]
     in_blocks = {(risk.name, risk.harm) for risk in split_risks(RiskList.of(risks).blocks)}
     shown = [item.finding for item in ranked if (item.risk.name, item.risk.harm) in in_blocks]
     if all(finding in shown for finding in stalls):
@@ -230,15 +232,12 @@ def _detail_grids(checked: CheckResult) -> Iterator[Grid]:
     )
     yield _pod_security_grid(checked)
     yield exceptions_grid(checked.exceptions)
-    by_namespace = defaultdict[str, list[str]](list)
-    for workload in checked.lone_replicas:
-        namespace, _, name = workload.partition("/")
-        by_namespace[namespace].append(name)
+    by_namespace = group_by(checked.lone_replicas, namespace_in)
     yield Grid(
         name="lone_replicas",
         title="Single replicas without known dependants",
         columns=(Heading("Namespace"), Heading("Workloads", keep_if_constant=True)),
-        rows=tuple(row(namespace, ", ".join(names)) for namespace, names in by_namespace.items()),
+        rows=tuple(row(namespace, ", ".join(map(name_in, keys))) for namespace, keys in by_namespace.items()),
     )
 
 
@@ -255,15 +254,13 @@ def _single_points_grid(checked: CheckResult) -> Grid:
 
 
 def _pod_security_grid(checked: CheckResult) -> Grid:
-    workloads = defaultdict[tuple[str, str], list[str]](list)
-    for violation in checked.pod_security.records():
-        workloads[violation.level, violation.reason].append(violation.workload)
+    by_check = group_by(checked.pod_security.records(), lambda violation: (violation.level, violation.reason))
     return Grid(
         name=checked.pod_security.name,
         title="Pod Security violations",
         legend=Sentence("Add ", Option("-o", "csv"), " ", Option("--table", "pod_security"), " for all fields."),
         columns=(Heading("Level"), Heading("Check"), Heading("Workloads", numeric=True), Heading("Example")),
-        rows=tuple(row(*key, str(len(names)), names[0]) for key, names in sorted(workloads.items())),
+        rows=tuple(row(*key, str(len(failed)), failed[0].workload) for key, failed in sorted(by_check.items())),
     )
 
 

@@ -34,6 +34,7 @@ from gxsim.model.k8s.conditions import (
 )
 from gxsim.model.k8s.pod import Pod, PodTemplate
 from gxsim.model.k8s.status_reports import StatusReport, Trouble
+from gxsim.util.grouping import group_by
 from gxsim.util.units import counted, human_duration, listed
 
 # Assumed thresholds, below which an eviction or a failed run is routine.
@@ -240,9 +241,7 @@ def _find_evicting_condition(state: ClusterState, pods: Sequence[Pod]) -> tuple[
 
 def _describe_evictions(name: str, pods: Sequence[Pod]) -> BadCondition:
     """Return the most frequent cause and all fixes for the evicted *pods* of the workload *name*, given latest last."""
-    by_cause = defaultdict[EvictionCause, list[Pod]](list)
-    for pod in pods:
-        by_cause[_parse(pod).cause].append(pod)
+    by_cause = group_by(pods, lambda pod: _parse(pod).cause)
     causes = sorted(filter(_TEXTS.__contains__, by_cause), key=lambda cause: len(by_cause[cause]), reverse=True)
     if not causes:
         return EVICTED
@@ -329,11 +328,8 @@ def _add_stall(inspection: Inspection, findings: list[Finding], report: StatusRe
 def _is_about(inspection: Inspection, finding: Finding, workload: Key) -> bool:
     """Return True if *finding* is on *workload*, or on a ReplicaSet that stands in for it."""
     owners = inspection.side.workloads
-    return any(
-        key == workload or (key in owners and owners[key].workload.owner_key == workload)
-        for key in finding.workloads
-        if finding.object == qualified_name(key)
-    )
+    subjects = (key for key in finding.workloads if finding.object == qualified_name(key))
+    return any(key == workload or (key in owners and owners[key].workload.owner_key == workload) for key in subjects)
 
 
 def _find_blocking_pods(inspection: Inspection, findings: Sequence[Finding]) -> Iterator[int]:

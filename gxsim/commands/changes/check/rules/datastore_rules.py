@@ -175,9 +175,8 @@ def database_findings(inspection: Inspection) -> Iterator[Finding]:
 def new_database_findings(change: ReviewedChange) -> Iterator[Finding]:
     """Report Services that select more unreplicated databases than before, at the edited Service or replica count."""
     current = _find_separate_databases(change.new)
-    before = (
-        {previous.service: len(previous.pods) for previous in _find_separate_databases(change.old)} if current else {}
-    )
+    earlier = _find_separate_databases(change.old) if current else []
+    before = {previous.service: len(previous.pods) for previous in earlier}
     for databases in current:
         count = before.get(databases.service, 0)
         if len(databases.pods) > count:

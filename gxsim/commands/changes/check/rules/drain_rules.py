@@ -107,9 +107,8 @@ def _find_blocker(
     if coverage.failure.startswith("jobs."):
         return WARNING, f"{DRAINS_BLOCKED} while a Job pod exists", coverage.block_reason
     pdb = coverage.pdbs[0]
-    is_for_role = (
-        not (coverage.is_ambiguous or coverage.failure) and pdb.selector and role_keys(state, pdb.selector, pods)
-    )
+    is_plain = not (coverage.is_ambiguous or coverage.failure)
+    is_for_role = is_plain and pdb.selector and role_keys(state, pdb.selector, pods)
     if is_for_role and any(pdb not in pdbs_for_pod(state, pod) for pod in pods):
         return WARNING, "drains wait for a failover to another pod", coverage.block_reason
     return ERROR, DRAINS_BLOCKED, coverage.block_reason

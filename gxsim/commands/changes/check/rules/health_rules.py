@@ -94,10 +94,6 @@ class _Problem:
     explanation: str = field(default="", compare=False)
 
     @property
-    def brief_why(self) -> str:
-        return self.new_node or self.why
-
-    @property
     def full_why(self) -> str:
         return "; ".join(filter(None, (self.why, self.new_node)))
 
@@ -117,7 +113,7 @@ def health_findings(inspection: Inspection) -> Iterator[Finding]:
                     NOT_READY,
                     problem.severity,
                     f"{subject} {problem.status}{problem.doubt}",
-                    problem=f"{subject} {problem.status} ({problem.brief_why})",
+                    problem=f"{subject} {problem.status} ({problem.new_node or problem.why})",
                     why=problem.full_why,
                     explanation=problem.explanation,
                     fix=problem.fix,
@@ -287,9 +283,8 @@ def _rejections(inspection: Inspection) -> Iterator[tuple[Key, _Problem]]:
             denial, workload = event.denial, state.owners[top_owner(state, row)].full_key
             problem = _Problem(status="are rejected", why=str(explain_denial(denial)) if denial else event.message)
             if denial and (denial.exceeded_quota or denial.rule == QUOTA_UNSPECIFIED):
-                problem = replace(
-                    problem, severity=None, root_cause=("ResourceQuota", owner.namespace, denial.rule_name)
-                )
+                root_cause = "ResourceQuota", owner.namespace, denial.rule_name
+                problem = replace(problem, severity=None, root_cause=root_cause)
                 if denial.exceeded_quota and denial.resources:
                     quota = f"{owner.namespace}/{denial.rule_name}"
                     fix = inspection.unblocker.propose_for_rejected() or describe_quota_fix(quota, denial.resources)
@@ -358,12 +353,8 @@ class _PodDiagnoser:
         state, node = self._state, int(self._state.pod_node[pod])
         if node != PENDING and state.node_ready[node] != READY:
             name, severity = state.nodes[node].name, None if belongs_to_node(state, pod) else ERROR
-            return _Problem(
-                status="down",
-                why=f"{with_node_noun(name)} is NotReady",
-                severity=severity,
-                root_cause=("Node", "", name),
-            )
+            why = f"{with_node_noun(name)} is NotReady"
+            return _Problem(status="down", why=why, severity=severity, root_cause=("Node", "", name))
         if state.pod_terminating[pod] and state.details.pod_stuck[pod]:
             return _Problem(
                 status="stuck Terminating",
@@ -492,10 +483,9 @@ class _PodDiagnoser:
                 symptom = "the status of the workload counts its pods as not Ready"
             why = _why_template_fails(self._inspection, template) or (reported and reported.waiting) or symptom
             is_unexplained = why in (symptom, reported and reported.waiting)
-            fix = propose_for_unready(state, self._inspection.case, pod) if is_unexplained else None
-            return _Problem(
-                status="not Ready", why=why, fix=fix or _propose_for_template(workload_key(state, pod), template)
-            )
+            proposal = propose_for_unready(state, self._inspection.case, pod) if is_unexplained else None
+            fix = proposal or _propose_for_template(workload_key(state, pod), template)
+            return _Problem(status="not Ready", why=why, fix=fix)
         reading = propose_reading_events(reported, qualified_name(workload_key(state, pod))) if reported else ""
         return _Problem(status="starting", why="pods are starting", severity=None, is_transient=True, fix=reading)
 

@@ -3,7 +3,6 @@
 A change of the Model or the nodes replaces no pod, so ``diff`` runs the rule of ``check`` on both sides.
 """
 
-from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
@@ -24,16 +23,17 @@ from gxsim.kube.state import PENDING, pod_workload_kind
 from gxsim.loader.case import Case
 from gxsim.loader.source_locations import ObjectField
 from gxsim.model.catalogue.lookup import is_withdrawn_image
+from gxsim.util.grouping import group_by
 from gxsim.util.units import counted, listed
 
 
 def image_findings(inspection: Inspection) -> Iterator[Finding]:
     """Report workloads whose pods cannot start on their node, or could start on no other node."""
-    state, pods_by_workload = inspection.state, defaultdict[Key, list[int]](list)
+    state = inspection.state
     images = state.records.get_or_create(Images)
     unpulled = np.array([bool(images.never_pulled(template)) for template in state.templates], bool)
-    for pod in np.flatnonzero(state.pod_active & (state.pod_node != PENDING) & unpulled[state.pod_template]).tolist():
-        pods_by_workload[workload_key(state, pod)].append(pod)
+    bound = np.flatnonzero(state.pod_active & (state.pod_node != PENDING) & unpulled[state.pod_template]).tolist()
+    pods_by_workload = group_by(bound, lambda pod: workload_key(state, pod))
     for workload, pods in sorted(pods_by_workload.items()):
         finding = _missing_image_finding(inspection, workload, pods) or _no_failover_finding(inspection, workload, pods)
         if finding:
@@ -43,20 +43,14 @@ def image_findings(inspection: Inspection) -> Iterator[Finding]:
 def _missing_image_finding(inspection: Inspection, workload: Key, pods: list[int]) -> Finding | None:
     """Return an error if any of *pods* is on a node that lacks its image."""
     state, images = inspection.state, inspection.state.records.get_or_create(Images)
-    obstacles = {
-        pod: obstacle
-        for pod in pods
-        if (obstacle := images.unpullable(state, state.template_of(pod), state.pod_node.item(pod)))
-    }
-    if not obstacles:
+    obstacles = {pod: images.unpullable(state, state.template_of(pod), state.pod_node.item(pod)) for pod in pods}
+    reasons = {pod: obstacle.why for pod, obstacle in obstacles.items() if obstacle}
+    if not reasons:
         return None
-    effect = "cannot restart" if state.pod_running[list(obstacles)].all() else "cannot start"
-    finding = _finding(
-        workload, ERROR, f"{counted(len(obstacles), 'pod')} {effect}", next(iter(obstacles.values())).why
-    )
-    return replace(
-        finding, obstacle="image cannot be pulled", problem=f"{effect} (image cannot be pulled)", root_cause=workload
-    )
+    effect = "cannot restart" if state.pod_running[list(reasons)].all() else "cannot start"
+    finding = _finding(workload, ERROR, f"{counted(len(reasons), 'pod')} {effect}", next(iter(reasons.values())))
+    problem = f"{effect} (image cannot be pulled)"
+    return replace(finding, obstacle="image cannot be pulled", problem=problem, root_cause=workload)
 
 
 def _no_failover_finding(inspection: Inspection, workload: Key, pods: list[int]) -> Finding | None:

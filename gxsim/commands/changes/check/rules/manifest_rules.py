@@ -3,11 +3,12 @@
 import re
 from collections.abc import Iterator
 from dataclasses import replace
+from typing import Any
 
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.fit.placement.place import Placed
 from gxsim.commands.changes.review.base.inspection import Inspection
-from gxsim.commands.changes.review.findings import ERROR, NOT_JUDGED, WARNING, FieldPath, Finding, Key, qualified_name
+from gxsim.commands.changes.review.findings import ERROR, NOT_JUDGED, WARNING, Finding, Key, qualified_name
 from gxsim.kube.apiserver.decoding import drop_unknown_fields
 from gxsim.kube.apiserver.field_errors import FieldError
 from gxsim.kube.apiserver.pod_security_enforcement import enforced_standard
@@ -65,9 +66,8 @@ def manifest_findings(inspection: Inspection) -> Iterator[Finding]:
         if variables := missing_variables([update.document], inspection.case.notes, ()):
             text = f"not checked, {listed(sorted(variables))} unset"
             fix = f"Set {listed(sorted(variables))} with --set-var"
-            yield inspection.with_cause_location(
-                Finding.on(key, NOT_JUDGED, WARNING, text, fix=fix, root_cause=frozenset(variables))
-            )
+            finding = Finding.on(key, NOT_JUDGED, WARNING, text, fix=fix, root_cause=frozenset(variables))
+            yield inspection.with_cause_location(finding)
         else:
             yield inspection.with_cause_location(rejection_finding(key, update))
     for key, document in inspection.documents.items():
@@ -122,26 +122,10 @@ def rejection_finding(key: Key, update: RejectedUpdate) -> Finding:
     )
 
 
-def _finding(
-    key: Key, severity: str, states: tuple[str, str], text: str, *, summary: str, path: FieldPath, fix: str
-) -> Finding:
-    """Build a finding on the field at *path* of a manifest.
-
-    *states* are the values before and after, and *text* is the message.
-    """
-    return Finding.on(
-        key,
-        RULE,
-        severity,
-        text,
-        before=states[0],
-        after=states[1],
-        summary=f"{key[0]} {qualified_name(key)} {summary}",
-        problem=summary,
-        fix=fix,
-        path=path,
-        effect=Verdict.BLOCKED,
-    )
+def _finding(key: Key, severity: str, text: str, *, problem: str, **fields: Any) -> Finding:
+    """Build a finding on a field of a manifest, with the message *text*."""
+    summary = f"{key[0]} {qualified_name(key)} {problem}"
+    return Finding.on(key, RULE, severity, text, summary=summary, problem=problem, effect=Verdict.BLOCKED, **fields)
 
 
 def api_version_findings(placed: Placed, key: Key, version: str, *, before: str, is_in_use: bool) -> Iterator[Finding]:
@@ -159,28 +143,23 @@ def api_version_findings(placed: Placed, key: Key, version: str, *, before: str,
             return
         severity = WARNING if cluster is DEFAULT_RELEASE and is_in_use else ERROR
         text = f"Kubernetes 1.{minor} and later reject {version} {key[0]}{instead} ({cluster.reason})"
-        summary = f"uses {version}, removed in 1.{minor}"
+        problem = f"uses {version}, removed in 1.{minor}"
     elif instead:
-        severity, summary = WARNING, f"uses unknown apiVersion {version}"
+        severity, problem = WARNING, f"uses unknown apiVersion {version}"
         text = f"the API server likely rejects the unknown {version} {key[0]}{instead}"
     else:
         return
-    fix = (
-        f"Migrate {qualified_name(key)} to {current}"
-        if instead
-        else f"Remove or replace {key[0]} {qualified_name(key)}"
-    )
-    yield _finding(key, severity, (before, version), text, summary=summary, path=("apiVersion",), fix=fix)
+    name = qualified_name(key)
+    fix = f"Migrate {name} to {current}" if instead else f"Remove or replace {key[0]} {name}"
+    yield _finding(key, severity, text, problem=problem, before=before, after=version, path=("apiVersion",), fix=fix)
 
 
 def unknown_fields(document: Document) -> dict[str, FieldError]:
     """Return the unknown fields by their paths without list indexes, which reordering would change."""
     if is_anonymised_manifest(document):
         return {}
-    return {
-        re.sub(r"\[\d+\]", "", violation.path): violation
-        for violation in drop_unknown_fields(convert_to_current_version(document.value))[1]
-    }
+    _, violations = drop_unknown_fields(convert_to_current_version(document.value))
+    return {re.sub(r"\[\d+\]", "", violation.path): violation for violation in violations}
 
 
 def unknown_field_finding(key: Key, field: FieldError, release: OwningRelease | None) -> Finding:
@@ -197,12 +176,5 @@ def unknown_field_finding(key: Key, field: FieldError, release: OwningRelease | 
         text = f"Flux does not apply {release.ref.with_kind} with the unknown field {field.path}{hint}"
         if field.hint or any(path[-1] in fields for fields in structs().values()):
             severity = ERROR
-    return _finding(
-        key,
-        severity,
-        ("", field.path),
-        text,
-        summary=f"has unknown field {path[-1]}",
-        path=path,
-        fix=f"Correct or remove {path[-1]} in {qualified_name(key)}",
-    )
+    fix = f"Correct or remove {path[-1]} in {qualified_name(key)}"
+    return _finding(key, severity, text, problem=f"has unknown field {path[-1]}", after=field.path, path=path, fix=fix)

@@ -29,11 +29,11 @@ def denied_dependency_findings(inspection: Inspection) -> Iterator[Finding]:
         denied = [dependency for dependency in dependencies if graph.restrictions.denied[dependency].state == FAILS]
         sources = (dependency.source for dependency in denied if dependency.source in failing)
         down = [vertex for vertex in graph.with_dependents(sources) if vertex in failing]
-        is_required = any(
-            dependency.is_certain and dependency.kind != TELEMETRY and not dependency.group for dependency in denied
-        )
+        ungrouped = (dependency for dependency in denied if not dependency.group)
+        is_required = any(dependency.is_certain and dependency.kind != TELEMETRY for dependency in ungrouped)
         reasons = [*dict.fromkeys(graph.restrictions.denied[dependency].why for dependency in (*denied, *dependencies))]
         impact = describe_impact(inspection.single_points, down)
+        effect = f"takes down {impact}" if impact else f"denies a dependency of {name}"
         finding = Finding(
             object=name,
             rule=CONNECTION,
@@ -42,9 +42,7 @@ def denied_dependency_findings(inspection: Inspection) -> Iterator[Finding]:
             message=_with_impact("; ".join(reasons), impact),
             problem=f"NetworkPolicy {policy.name} denies a dependency",
             fix=f"Allow the traffic of {name} in {policy.title}",
-            summary=f"{policy.title} takes down {impact}"
-            if impact
-            else f"{policy.title} denies a dependency of {name}",
+            summary=f"{policy.title} {effect}",
             cause=policy,
             root_cause=policy,
             effect=Verdict.PERMANENT_OUTAGE if down else Verdict.DEGRADED,
@@ -61,9 +59,7 @@ def partitioned_group_findings(inspection: Inspection) -> Iterator[Finding]:
     health = steady_state_health(inspection.state, inspection.case.model)
     for group, why, fails in find_split_groups(health):
         verdicts = (link.denial.verdict for link in health.intrinsic.voter_links[group].denied_connections())
-        policies = [
-            Vertex(policy.kind, policy.namespace, policy.name) for verdict in verdicts for policy in verdict.policies
-        ]
+        policies = [Vertex(*policy_key(policy)) for verdict in verdicts for policy in verdict.policies]
         states = propagate_failure(graph, [group]) if fails else {}
         down = [vertex for vertex, state in states.items() if state == FAILS and vertex != group]
         impact = describe_impact(inspection.single_points, down)

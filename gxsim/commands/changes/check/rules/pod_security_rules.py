@@ -96,10 +96,8 @@ def describe_pod_security_gaps(inspection: Inspection) -> Iterator[str]:
 
 def violations_table(inspection: Inspection) -> Table[PodSecurityRow]:
     """Build the table ``pod_security``: rejections first, then the user's workloads, baseline before restricted."""
-    failures = [failed for workload_failures in inspection.pod_security_failures for failed in workload_failures]
-    failures.sort(
-        key=lambda failure: (not failure.is_rejected, failure.group.is_shipped, failure.violation.level != BASELINE)
-    )
+    failures = [*failed for failed in inspection.pod_security_failures]
+    failures.sort(key=lambda check: (not check.is_rejected, check.group.is_shipped, check.violation.level != BASELINE))
     rows = []
     for failure in failures:
         location = inspection.locate([failure.place])

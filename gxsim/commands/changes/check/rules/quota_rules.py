@@ -69,17 +69,15 @@ def quota_findings(inspection: Inspection) -> Iterator[Finding]:
         if is_future_job and owner.namespace in busy:  # running Job pods will free their share
             continue
         pods = [pod for pod in pods if state.pod_node[pod] != PENDING or not missing_ephemeral_claims(state, pod)]
-        spare_pods, denial = admission.quota_headroom(
-            state, makers[row], now=inf, claims=_next_claims(state, row, len(pods))
-        )
+        claims = _next_claims(state, row, len(pods))
+        spare_pods, denial = admission.quota_headroom(state, makers[row], now=inf, claims=claims)
         pod_count_headroom = counts.headroom(owner.namespace, PODS)
         if pod_count_headroom and (denial is None or pod_count_headroom.more < spare_pods):
             _, spare_pods, denial = pod_count_headroom
         # The restart rule reports running pods that could not be recreated.
         if denial and (denial.exceeded_quota or (denial.rule == QUOTA_UNSPECIFIED and len(pods) < wanted)):
-            yield from _pod_quota_findings(
-                inspection, owner.full_key, denial, wanted=wanted, max_pods=len(pods) + spare_pods
-            )
+            max_pods = len(pods) + spare_pods
+            yield from _pod_quota_findings(inspection, owner.full_key, denial, wanted=wanted, max_pods=max_pods)
 
 
 def _desired_pods(state: ClusterState, row: int, pods: Sequence[int]) -> int:
@@ -94,9 +92,8 @@ def _next_claims(state: ClusterState, row: int, pods: int) -> tuple[Claim, ...]:
     """Return the PVCs that one more pod would create, for the workload in *row* that has *pods* pods."""
     owner, workload = state.owners[row], state.owners[row].workload
     persistent = next_pod(state, row, workload.first_ordinal + pods).claims if workload.claim_templates else ()
-    return *persistent, *(
-        claim_from_template(state, volume, owner.namespace, volume.name) for volume in owner.template.ephemeral_volumes
-    )
+    volumes = owner.template.ephemeral_volumes
+    return *persistent, *(claim_from_template(state, volume, owner.namespace, volume.name) for volume in volumes)
 
 
 def _object_count_findings(inspection: Inspection, counts: ObjectCounts, row: int) -> Iterator[Finding]:
@@ -143,8 +140,11 @@ def _finding(
     """
     (limit, needed, noun), quota = admitted, (QUOTA, key[1], denial.rule_name)
     share = f"{limit} of {counted(needed, noun)}"
-    why = f"ResourceQuota {denial.rule_name} admits {share}, limited by {listed(denial.resources)}"
-    why = why if denial.exceeded_quota else str(explain_denial(denial))
+    if denial.exceeded_quota:
+        why = f"ResourceQuota {denial.rule_name} admits {share}, limited by {listed(denial.resources)}"
+        fix = f"Raise {listed(denial.resources)} in ResourceQuota {qualified_name(quota)}"
+    else:
+        why, fix = str(explain_denial(denial)), describe_required_resources(qualified_name(key), denial)
     unlocated = Finding.on_workload(
         key,
         RULE,
@@ -154,16 +154,13 @@ def _finding(
         explanation="" if clause else f"{why[:1].upper()}{why[1:].rstrip('.')}.",  # the clause needs the whole message
         summary=f"{qualified_name(key)}: {text} under ResourceQuota {denial.rule_name}",
         problem=text,
-        fix=f"Raise {listed(denial.resources)} in ResourceQuota {qualified_name(quota)}"
-        if denial.exceeded_quota
-        else describe_required_resources(qualified_name(key), denial),
+        fix=fix,
         cause=quota,
         root_cause=quota,
         weight=needed - limit,
     )
-    return inspection.with_location(
-        unlocated, [ObjectField(quota, ("spec", "hard", *denial.resources[:1])), ObjectField(key)]
-    )
+    limit_field = ObjectField(quota, ("spec", "hard", *denial.resources[:1]))
+    return inspection.with_location(unlocated, [limit_field, ObjectField(key)])
 
 
 def _pod_quota_findings(
@@ -172,9 +169,8 @@ def _pod_quota_findings(
     """Report the effects of a quota that admits at most *max_pods* pods of a workload that wants *wanted*."""
 
     def finding(severity: str, text: str, needed: int, clause: str = "", fix: Proposal | None = None) -> Finding:
-        plain = _finding(
-            inspection, key, denial, severity=severity, text=text, clause=clause, admitted=(max_pods, needed, "pod")
-        )
+        admitted = max_pods, needed, "pod"
+        plain = _finding(inspection, key, denial, severity=severity, text=text, clause=clause, admitted=admitted)
         return replace(plain, fix=fix) if fix and fix.remedy is Remedy.RAISE_QUOTA and denial.exceeded_quota else plain
 
     if max_pods < wanted:

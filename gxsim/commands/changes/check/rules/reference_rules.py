@@ -222,10 +222,8 @@ class ReferenceChanges:
         self, key: Key, removed: Sequence[ObjectReference], added: Sequence[ObjectReference]
     ) -> Iterator[Finding]:
         """Report a PriorityClass that is replaced or dropped when the value of the old or new class is unknown."""
-        old, new = (
-            next((reference for reference in group if reference.target[0] == PRIORITY), None)
-            for group in (removed, added)
-        )
+        old = next((reference for reference in removed if reference.target[0] == PRIORITY), None)
+        new = next((reference for reference in added if reference.target[0] == PRIORITY), None)
         unknown = [reference.target[2] for reference in (old, new) if reference and self.lacks(reference.target)]
         if old is None or not unknown:
             return
@@ -249,9 +247,7 @@ class ReferenceChanges:
     def missing_objects(self, findings: Sequence[Finding]) -> Iterator[Key]:
         """Yield the missing objects that an edit's effect depends on, unless *findings* already name them."""
         reported_fields = {(finding.cause, finding.path) for finding in findings}
-        reported_workloads = {
-            key for finding in findings if finding.rule in ("not-ready", "removed") for key in finding.workloads
-        }
+        reported_workloads = {*finding.workloads for finding in findings if finding.rule in ("not-ready", "removed")}
         for key, removed, added in self.edited():
             # ``RouteEdits`` judges IngressClasses. A PriorityClass that is in use exists.
             classes = [reference for reference in (*added, *removed) if reference.target[0] != "IngressClass"]

@@ -135,12 +135,8 @@ class _RestartImpact:
     def _quorums(self) -> dict[int, str]:
         """The name of the consensus group or datastore in which each pod votes."""
         state = self.state
-        voters = {
-            owner: store.name
-            for store in find_quorum_stores(state)
-            if is_replicated(state, store)
-            for owner in store.voters
-        }
+        stores = (store for store in find_quorum_stores(state) if is_replicated(state, store))
+        voters = {owner: store.name for store in stores for owner in store.voters}
         names = {pod: voters[root] for pod, root in enumerate(pod_top_owners(state).tolist()) if root in voters}
         for group in (group for group in self.model.consensus_groups if group.namespace):
             names |= dict.fromkeys(np.flatnonzero(member_pods(state, group)).tolist(), group.name)
@@ -151,13 +147,11 @@ def describe_restart_gaps(inspection: Inspection, namespace: str) -> Iterator[st
     """Yield a sentence on running pods that need objects missing from the input. An empty *namespace* means all."""
     state, restarts = inspection.state, inspection.restarts
     running = [pod for pod in restarts.running if is_in_namespace(state.pod_key(pod), namespace)]
-    kinds = [
-        sorted({required.kind for required in restarts.unknown[pod]}) for pod in running if pod in restarts.unknown
-    ]
-    if kinds:
-        counts = Counter(kind for pod_kinds in kinds for kind in pod_kinds).most_common()
+    unknown = [restarts.unknown[pod] for pod in running if pod in restarts.unknown]
+    if unknown:
+        counts = Counter([*sorted({required.kind for required in objects}) for objects in unknown]).most_common()
         missing = listed([_plural_kind(kind) for kind, _ in counts], 3)
-        pods = f"{len(kinds)} of {counted(len(running), 'running pod')}"
+        pods = f"{len(unknown)} of {counted(len(running), 'running pod')}"
         yield f"It is unknown whether {pods} can restart (the input lacks their {missing})"
 
 
@@ -173,9 +167,8 @@ def restart_notes(inspection: Inspection) -> Iterator[Note]:
     cluster = inspection.cluster
     if not inspection.restarts.running:
         if not cluster.pods_of_absent_nodes:
-            yield Note(
-                category=ASSUMED, subject="pod restarts", reason="not checked, because the input has no running pods"
-            )
+            reason = "not checked, because the input has no running pods"
+            yield Note(category=ASSUMED, subject="pod restarts", reason=reason)
         return
     if (inspection.state.pod_origin[inspection.restarts.running] == ORIGIN_PLACEMENT).any():
         reason = "they are running, and the Secrets and other objects that they need exist"

@@ -1,7 +1,4 @@
-"""Report routes, Services and cluster DNS names that lead to no pod, for ``check`` and ``diff``.
-
-Both ``check`` and ``diff`` use these rules.
-"""
+"""Report routes, Services and cluster DNS names that lead to no pod, for ``check`` and ``diff``."""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
@@ -98,9 +95,8 @@ def dns_name_findings(inspection: Inspection) -> Iterator[Finding]:
     references = _references(inspection.side)
     for key, owner in inspection.active_workloads.items():
         for reference, service in _unresolved(references, owner.workload.template):
-            yield from map(
-                inspection.with_cause_location, _unknown_host_findings(inspection.side, key, reference, service)
-            )
+            for finding in _unknown_host_findings(inspection.side, key, reference, service):
+                yield inspection.with_cause_location(finding)
 
 
 def new_dns_name_findings(change: ReviewedChange) -> Iterator[Finding]:

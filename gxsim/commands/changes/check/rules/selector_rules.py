@@ -146,10 +146,10 @@ def _check_named_target_ports(
 ) -> SelectorResults:
     """Report named targetPorts that no selected pod declares."""
     for index, port in enumerate(service.ports):
-        if isinstance(port.target_port, str) and (
-            missed := describe_missing_port(members, port.target_port, port.protocol)
-        ):
-            place = ObjectField(("Service", service.namespace, service.name), ("spec", "ports", index, "targetPort"))
+        if not isinstance(port.target_port, str):
+            continue
+        if missed := describe_missing_port(members, port.target_port, port.protocol):
+            place = ObjectField(service_vertex(service.key), ("spec", "ports", index, "targetPort"))
             what = f"targetPort {port.target_port} matches no container port"
             if doubt := checker.explain_injected_ports(members):
                 yield checker.inconclusive_note(place, what, doubt)
@@ -167,13 +167,10 @@ def _check_numeric_target_ports(
     templates = [member.template for member in members if member.template]
     if len(templates) == len(members) and not checker.explain_injected_ports(members):
         for undeclared in find_undeclared_ports(service, templates):
-            place = ObjectField(
-                ("Service", service.namespace, service.name), ("spec", "ports", undeclared.position, "targetPort")
-            )
+            place = ObjectField(service_vertex(service.key), ("spec", "ports", undeclared.position, "targetPort"))
+            what = f"the Service {undeclared.problem}"
             effect = f". Requests to port {undeclared.port.port} fail unless the pods listen on the undeclared port"
-            finding = checker.finding(
-                place, f"the Service {undeclared.problem}", effect, HARMLESS, fix=_target_port_fix(service)
-            )
+            finding = checker.finding(place, what, effect, HARMLESS, fix=_target_port_fix(service))
             yield replace(finding, problem="targetPort is not a container port")
 
 
@@ -189,19 +186,16 @@ def _check_unrelated_endpoints(
     if service.headless or len(endpoints) < 2:
         return
     targets = [port.target_port for port in service.ports]
-    serving = [
-        member
-        for member in endpoints.values()
-        if member.template and any(map(member.template.container_with_port, targets))
-    ]
+    serving = []
+    for member in endpoints.values():
+        if member.template and any(map(member.template.container_with_port, targets)):
+            serving.append(member)
     what = "Service selects unrelated workloads"
     keys, programs = {member.key for member in serving}, {_image_name(member.template) for member in serving}
     others = (member for member in endpoints.values() if serving and member.key not in keys)
-    if portless := [
-        member
-        for member in others
-        if _image_name(member.template) not in programs or member.key[0] in ("Job", "CronJob")
-    ]:
+    jobs = {key for key in endpoints if key[0] in ("Job", "CronJob")}
+    portless = [member for member in others if _image_name(member.template) not in programs or member.key in jobs]
+    if portless:
         effect = f"requests for {_names(serving)} also go to {_names(portless)}, whose pods declare none of its ports"
         is_running = any(checker.pods.pods.get(member.key) for member in portless)
         weight = OUTAGE if is_running and not _are_related([serving[0], portless[0]], by_name=False) else HARMLESS
@@ -220,10 +214,8 @@ def _image_name(template: PodTemplate | None) -> str:
 def _are_related(members: Sequence[LabelledObject], *, by_name: bool = True) -> bool:
     """Return True if all *members* run the same image or, if *by_name*, share an application name label."""
     names = [{member.labels.get(label, "") for member in members} for label in NAME_LABELS if by_name]
-    return any(
-        len(values) == 1 and "" not in values
-        for values in [{_image_name(member.template) for member in members}, *names]
-    )
+    images = {_image_name(member.template) for member in members}
+    return any(len(values) == 1 and "" not in values for values in [images, *names])
 
 
 def _names(members: Iterable[LabelledObject]) -> str:
@@ -244,9 +236,8 @@ def _check_pdbs(checker: SelectorChecker) -> SelectorResults:
     covered = {member.key for pdb in pdbs for member in selected_by(pdb)}
     for pdb in (pdb for pdb in pdbs if not pdb.owner):
         place = ObjectField(("PodDisruptionBudget", pdb.namespace, pdb.name), ("spec", "selector"))
-        if miss := checker.find_pod_miss(
-            place.key, pdb.selector, [pdb.namespace], checker.pods.with_same_name(place.key)
-        ):
+        likely = checker.pods.with_same_name(place.key)
+        if miss := checker.find_pod_miss(place.key, pdb.selector, [pdb.namespace], likely):
             meant = miss.near.member.key if miss.near and miss.is_mistake else None
             if meant and meant not in covered and checker.pods.pods.get(meant):
                 effect, weight = f"a drain may evict all pods of {qualified_name(meant)} at once", UNPROTECTED
@@ -324,11 +315,8 @@ def _check_peers(checker: SelectorChecker, policy: NetworkPolicy, rule: PolicyRu
     """Check each pod peer of *rule*, whose list of peers is at *path* in the policy."""
     key, peers = policy_key(policy), rule.peers.pods if rule.peers else ()
     written = checker.inspection.read_field(key, *path) or ()
-    positions = [
-        index
-        for index, entry in enumerate(written)
-        if not any(map(entry.get, ("ipBlock", "networks", "nodes", "domainNames")))
-    ]
+    without_pods = ("ipBlock", "networks", "nodes", "domainNames")
+    positions = [index for index, entry in enumerate(written) if not any(map(entry.get, without_pods))]
     for number, peer in enumerate(peers):
         place = ObjectField(key, (*path, *positions[number : number + 1]))
         if unmatched := _find_miss(checker, key, peer):
@@ -405,6 +393,5 @@ def _check_allow_all(checker: SelectorChecker, policies: Sequence[NetworkPolicy]
                 what = f"{rule.path} allows all traffic in the namespace"
                 details = f", which overrides {listed(others, 3)}"
                 fix = f"Restrict or delete {rule.path} of {policy.title}"
-                yield checker.finding(
-                    ObjectField(policy_key(policy), ("spec", direction, index)), what, details, HARMLESS, fix=fix
-                )
+                place = ObjectField(policy_key(policy), ("spec", direction, index))
+                yield checker.finding(place, what, details, HARMLESS, fix=fix)

@@ -178,17 +178,10 @@ def find_single_replicas(inspection: Inspection) -> list[str]:
 def _already_unreachable(graph: Graph) -> set[Vertex]:
     """Return the dependencies whose failure changes nothing, because a policy already denies or breaks the caller."""
     dependencies = [dependency for dependency, _ in find_denied_declared(graph)]
-    dependencies += [
-        dependency
-        for vertex in find_down_by_policy(graph)
-        if vertex.kind != SERVICE
-        for dependency in graph.direct_dependencies(vertex)
-    ]
-    return {
-        vertex
-        for dependency in dependencies
-        for vertex in (dependency.target, *graph.backends.get(dependency.target, ()))
-    }
+    callers = (vertex for vertex in find_down_by_policy(graph) if vertex.kind != SERVICE)
+    dependencies += [*graph.direct_dependencies(caller) for caller in callers]
+    targets = {dependency.target for dependency in dependencies}
+    return targets | {*graph.backends.get(target, ()) for target in targets}
 
 
 def describe_impact(points: SinglePoints, vertices: Iterable[Vertex]) -> str:
@@ -223,16 +216,13 @@ def _affected(points: SinglePoints, point: SinglePoint) -> list[Vertex]:
 
 def _reportable(points: SinglePoints, vertices: Iterable[Vertex]) -> list[Vertex]:
     """Select the *vertices* worth naming, most important first. A workload is represented by its Services."""
-    graph, kinds = points.graph, [*NOUNS, SERVICE]
-    reportable = [
-        vertex
-        for vertex in vertices
-        if vertex.kind in kinds or (vertex in graph.workloads and not graph.services_selecting(vertex))
-    ]
-    reportable = [vertex for vertex in reportable if vertex.kind not in BATCH_KINDS and vertex not in graph.internal]
-    return sorted(
-        reportable, key=lambda vertex: (kinds.index(vertex.kind) if vertex.kind in kinds else len(kinds), vertex.key)
-    )
+    graph, ranks = points.graph, {kind: rank for rank, kind in enumerate([*NOUNS, SERVICE])}
+    reportable = []
+    for vertex in vertices:
+        is_named = vertex.kind in ranks or (vertex in graph.workloads and not graph.services_selecting(vertex))
+        if is_named and vertex.kind not in BATCH_KINDS and vertex not in graph.internal:
+            reportable.append(vertex)
+    return sorted(reportable, key=lambda vertex: (ranks.get(vertex.kind, len(ranks)), vertex.key))
 
 
 def _format_vertices(vertices: Sequence[Vertex]) -> str:
@@ -432,9 +422,8 @@ def _describe_failure(points: SinglePoints, point: SinglePoint) -> str:
 
 def _failure_label(point: SinglePoint, name: str) -> str:
     """Describe the failure for a summary, such as ``one pod of shop/web``."""
-    return {POD: f"one pod of {name}", GROUP: f"one member of {name}", NODE: name}.get(
-        point.lost.kind, f"{point.lost.kind.lower()} {name}"
-    )
+    labels = {POD: f"one pod of {name}", GROUP: f"one member of {name}", NODE: name}
+    return labels.get(point.lost.kind, f"{point.lost.kind.lower()} {name}")
 
 
 def _remarks(inspection: Inspection, point: SinglePoint) -> Iterator[str]:

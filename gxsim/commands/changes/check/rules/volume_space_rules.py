@@ -46,9 +46,8 @@ def notes_on_unknown_disks(disks: ReplicaDisks, known: Container[str]) -> Iterat
 
 
 def _report_volume(state: ClusterState, volume: NewVolume) -> Finding:
-    pods = [
-        pod for pod in np.flatnonzero(state.pod_active).tolist() if volume.claim in state.template_of(pod).claim_keys
-    ]
+    active = np.flatnonzero(state.pod_active).tolist()
+    pods = [pod for pod in active if volume.claim in state.template_of(pod).claim_keys]
     workloads = tuple(dict.fromkeys(workload_key(state, pod) for pod in pods))
     size = human_bytes(volume.size_bytes)
     if volume.placed:
@@ -88,9 +87,8 @@ def review_volume_space(change: ReviewedChange) -> tuple[list[Finding], list[Not
 
 def _resize_findings(change: ReviewedChange) -> Iterator[Finding]:
     old, new = change.old.state.storage.claims, change.new.state.storage.claims
-    resizes = [
-        (key, new[key].size_bytes) for key in sorted(new) if key in old and new[key].size_bytes > old[key].size_bytes
-    ]
+    sizes_bytes = ((key, new[key].size_bytes) for key in sorted(new.keys() & old.keys()))
+    resizes = [(key, size_bytes) for key, size_bytes in sizes_bytes if size_bytes > old[key].size_bytes]
     if not resizes:
         return
     disks = ReplicaDisks(change.old.state, change.sides.new.objects)

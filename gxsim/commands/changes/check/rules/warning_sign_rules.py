@@ -19,6 +19,7 @@ from gxsim.commands.changes.review.base.measurements import (
     slow_start_finding,
 )
 from gxsim.commands.changes.review.findings import WARNING, Finding, Key, qualified_name
+from gxsim.kube.datastores.container_settings import objects_in
 from gxsim.kube.demand.containers import find_memory_peaks
 from gxsim.kube.state import ClusterState
 from gxsim.loader.objects.hpa import KIND as HPA_KIND
@@ -27,7 +28,6 @@ from gxsim.model.k8s.hpa import HorizontalPodAutoscaler
 from gxsim.model.k8s.metrics import MeasuredUsage
 from gxsim.model.k8s.pod import Pod, PodTemplate
 from gxsim.simulation.bootstrap.snapshot import is_crash_looping, to_simulation_time_s
-from gxsim.util.nested_fields import field_at
 from gxsim.util.sentences import Sentence
 from gxsim.util.units import counted, human_bytes, human_duration
 lazy from gxsim.commands.capacity.forecast.trends import (
@@ -213,8 +213,5 @@ def replica_cap_finding(cap: ReplicaCap) -> Finding:
 
 def _is_within_range(inspection: Inspection, hpa: HorizontalPodAutoscaler) -> bool:
     """Return True if the HPA's status says that it wants no more replicas than its maximum."""
-    conditions = inspection.read_field((HPA_KIND, hpa.target[1], hpa.name), "status", "conditions")
-    return isinstance(conditions, list) and any(
-        (field_at(condition, "type"), field_at(condition, "status")) == ("ScalingLimited", "False")
-        for condition in conditions
-    )
+    conditions = objects_in(inspection.read_field((HPA_KIND, hpa.target[1], hpa.name), "status", "conditions"))
+    return any(entry.get("type") == "ScalingLimited" and entry.get("status") == "False" for entry in conditions)
