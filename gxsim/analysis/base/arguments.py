@@ -52,10 +52,9 @@ def parse_days(argument: str, value: float | str) -> int:
             else:
                 count = duration_s(value) / 86_400
         except ValueError as error:
-            problem = f"expected a duration such as 90d, 52w or 3y, got {value!r}"
-            raise ScenarioError(
-                Argument(argument), str(error) if isinstance(error, AmbiguousValueError) else problem
-            ) from None
+            hint = f"expected a duration such as 90d, 52w or 3y, got {value!r}"
+            problem = str(error) if isinstance(error, AmbiguousValueError) else hint
+            raise ScenarioError(Argument(argument), problem) from None
     if not 1 <= float(count) <= MAX_DAYS:
         raise ScenarioError(Argument(argument), f"expected a duration from 1 day to 100 years, got {value!r}")
     return round(float(count))

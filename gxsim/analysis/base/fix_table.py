@@ -243,9 +243,8 @@ def tabulate_fixes(fixes: Iterable[Fix]) -> Table[FixRow]:
         options, steps = format_options(fix.changes), _name_steps(fix)
         for measure, before, after in fix.findings or [MeasuredFinding(Measure(""), None)]:
             where = shlex.join(f"{column}={value}" for column, value in measure.where)
-            rows.append(
-                FixRow(number, str(fix.label), fix, fix.note, options, measure.name, where, before, after, steps)
-            )
+            row = FixRow(number, str(fix.label), fix, fix.note, options, measure.name, where, before, after, steps)
+            rows.append(row)
     return FIXES.build(rows)
 
 

@@ -34,9 +34,8 @@ def owners_by_label(case: Case, state: ClusterState, graph: Graph, label: str) -
             [case.cluster.namespaces.get(vertex.namespace, {})],
         )
         known_keys.update(key for level in levels for labels in level for key in labels)
-        owners[vertex.kind, vertex.key] = next(
-            filter(None, (_label_values(level, label) for level in levels)), Joined()
-        )
+        values = (_label_values(level, label) for level in levels)
+        owners[vertex.kind, vertex.key] = next(filter(None, values), Joined())
     if label not in known_keys:
         hint = suggest_name(label, sorted(known_keys)) if known_keys else "they have no labels"
         problem = f"no Service, workload or namespace has the label {label!r}; {hint}"

@@ -54,7 +54,6 @@ class Verdict(IntEnum):
 
 def derive_verdict(
     *,
-    loses_data: bool = False,
     downtimes_s: Iterable[float] = (),
     is_blocked: bool = False,
     is_degraded: bool = False,
@@ -65,7 +64,6 @@ def derive_verdict(
     """Return the verdict for the given effects. *downtimes_s* has one value per outage, inf if it is permanent."""
     longest_s = max(downtimes_s, default=0.0)
     effects = {
-        Verdict.DATA_LOSS: loses_data,
         Verdict.PERMANENT_OUTAGE: longest_s == math.inf,
         Verdict.OUTAGE: longest_s > 0,
         Verdict.BLOCKED: is_blocked,

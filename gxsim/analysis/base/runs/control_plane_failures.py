@@ -22,25 +22,17 @@ class ControlPlaneFailures:
 
     def __init__(self, state: ClusterState, model: Model):
         self._state, self._graph = state, get_graph(state, model).subgraph([CONTROL_PLANE])
-        self._control_plane_nodes = [
-            state.node_index[vertex.name]
-            for vertex in self._graph.vertices_by_kind(NODE)
-            if vertex.name in state.node_index
-        ]
+        names = (vertex.name for vertex in self._graph.vertices_by_kind(NODE))
+        self._control_plane_nodes = [state.node_index[name] for name in names if name in state.node_index]
         self._already_down = {node for node in self._control_plane_nodes if state.node_down[node]}
 
     def worst_node_sets(self, size: int) -> Iterator[Nodes]:
         """Yield the sets of *size* node rows that contain as many control-plane nodes as possible."""
         existing = np.flatnonzero(self._state.node_exists).tolist()
         control_plane_nodes = sorted(set(self._control_plane_nodes).intersection(existing))
-        workers = [node for node in existing if node not in control_plane_nodes][
-            : max(0, size - len(control_plane_nodes))
-        ]
-        return (
-            tuple(sorted(nodes))
-            for nodes in combinations([*control_plane_nodes, *workers], size)
-            if control_plane_nodes
-        )
+        workers = [node for node in existing if node not in control_plane_nodes]
+        candidates = [*control_plane_nodes, *workers[: max(0, size - len(control_plane_nodes))]]
+        return (tuple(sorted(nodes)) for nodes in combinations(candidates, size) if control_plane_nodes)
 
     def explain_outage(self, failed_nodes: Nodes) -> str:
         """Explain why nothing is scheduled after *failed_nodes* fail; empty if the control plane survives."""
@@ -49,10 +41,8 @@ class ControlPlaneFailures:
 
     def root_cause(self, failed_nodes: Nodes) -> str:
         """Describe what the control plane lacks after *failed_nodes* fail; empty if it survives."""
-        names = [
-            self._state.nodes[node].name
-            for node in sorted(self._already_down.union(failed_nodes).intersection(self._control_plane_nodes))
-        ]
+        down = self._already_down.union(failed_nodes).intersection(self._control_plane_nodes)
+        names = [self._state.nodes[node].name for node in sorted(down)]
         failing = propagate_failure(self._graph, [Vertex(NODE, "", name) for name in names])
         if failing.get(CONTROL_PLANE) != FAILS:
             return ""

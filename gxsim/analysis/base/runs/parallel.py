@@ -13,6 +13,8 @@ from functools import partial
 from itertools import batched
 from typing import NamedTuple
 
+lazy import joblib  # slow to import
+
 from gxsim.analysis.base.runs.work_budget import WORK_PER_S
 from gxsim.errors import Argument, ScenarioError
 from gxsim.util.lost_result import Arrival, Lost
@@ -177,7 +179,6 @@ def map_failures[Item, Result](
 
 def cpu_count() -> int:
     """Return the number of processors that this process may use."""
-    import joblib  # slow to import
 
     return joblib.cpu_count()
 

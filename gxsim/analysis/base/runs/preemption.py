@@ -11,6 +11,7 @@ from gxsim.model.k8s.fit_error import CAPACITY_CONSTRAINTS, INTER_POD_CONSTRAINT
 from gxsim.model.k8s.names import name_in
 from gxsim.simulation.dependencies.graph import service_vertex
 from gxsim.simulation.dependencies.health import Health
+from gxsim.util.grouping import group_by
 from gxsim.util.kernels.pressure import CRITICAL_PRIORITY
 
 # Preemption only removes pods, so it cannot satisfy other constraints, such as a taint or a pod affinity.
@@ -62,10 +63,8 @@ def find_preemptors(state: ClusterState, events: Iterable[Event]) -> dict[int, P
             errors[event.name] = event.fit_error
         elif event.reason == "Preempted":
             preemptions.append((event, errors.get(event.related)))
-    rows: dict[str, list[int]] = {}  # a StatefulSet reuses its pod names
     names = {name_in(key) for event, _ in preemptions for key in (event.name, event.related)}
-    for pod in find_pods_named(state, names):
-        rows.setdefault(state.pod_key(pod), []).append(pod)
+    rows = group_by(find_pods_named(state, names), state.pod_key)  # a StatefulSet reuses its pod names
 
     def find_pod(key: str, time_s: float) -> int:
         return max((pod for pod in rows[key] if state.pod_created_s[pod] <= time_s), default=rows[key][0])

@@ -369,9 +369,8 @@ def has_slow_links(model: Model) -> bool:
         return False
     by_distance_s = HALF_EQUATOR_KM * network.route_factor / network.fibre_speed_km_per_s
     longest_s = max(by_distance_s, network.same_region_delay_s, *(link.delay_s for link in network.links))
-    return any(
-        longest_s > SLOW_LINK_FRACTION * group_profile(group).election_timeout_s for group in model.consensus_groups
-    )
+    timeouts_s = (group_profile(group).election_timeout_s for group in model.consensus_groups)
+    return any(longest_s > SLOW_LINK_FRACTION * timeout_s for timeout_s in timeouts_s)
 
 
 def _etcd_quota_faults(start: SimulationStart, horizon_s: float) -> tuple[Fault, ...]:

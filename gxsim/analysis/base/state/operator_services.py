@@ -15,11 +15,8 @@ def is_operator_service(cluster: Cluster, key: str) -> bool:
     if OPERATOR_NAME.search(name):
         return True
     services = [service for service in cluster.services if service.key == key]
-    backends = [
-        workload
-        for workload in cluster.workloads
-        if workload.kind != "ReplicaSet" and any(service.selects(workload.template) for service in services)
-    ]
+    workloads = (workload for workload in cluster.workloads if workload.kind != "ReplicaSet")
+    backends = [workload for workload in workloads if any(service.selects(workload.template) for service in services)]
     if not backends:
         return namespace.startswith(OPENSHIFT_PREFIX)
     return all(

@@ -10,6 +10,7 @@ from gxsim.model.k8s.cluster import ADMITTING_KINDS, CONFIGURING_KINDS, PLACING_
 from gxsim.model.k8s.pod import Pod
 from gxsim.model.k8s.status_reports import API_SERVICE, CLUSTER_OPERATOR, StatusReport, Trouble
 from gxsim.simulation.reasons import Reason, ReasonCode
+from gxsim.util.grouping import group_by
 from gxsim.util.sentences import Command, Sentence, kubectl_command
 from gxsim.util.units import human_duration
 
@@ -28,11 +29,8 @@ def find_current_reports(state: ClusterState) -> list[StatusReport]:
 def find_reported_outages(state: ClusterState, down_services: Collection[str]) -> list[StatusReport]:
     """Return the outages of which only a report tells, because they concern no simulated workload or Service."""
     simulated = {workload.full_key for workload in state.cluster.workloads}
-    return [
-        report
-        for report in find_current_reports(state)
-        if report.trouble is Trouble.DOWN and report.full_key not in simulated and report.service not in down_services
-    ]
+    outages = (report for report in find_current_reports(state) if report.trouble is Trouble.DOWN)
+    return [report for report in outages if report.full_key not in simulated and report.service not in down_services]
 
 
 class _ReportChecker:
@@ -67,11 +65,9 @@ class _ReportChecker:
     @cached_property
     def _pods_by_namespace(self) -> defaultdict[str, list[Pod]]:
         """The pods that have not finished."""
-        pods = defaultdict[str, list[Pod]](list)
-        for pod in (*self._cluster.pods, *self._cluster.pods_of_absent_nodes):
-            if pod.phase not in ("Succeeded", "Failed"):
-                pods[pod.template.namespace].append(pod)
-        return pods
+        pods = (*self._cluster.pods, *self._cluster.pods_of_absent_nodes)
+        unfinished = (pod for pod in pods if pod.phase not in ("Succeeded", "Failed"))
+        return group_by(unfinished, lambda pod: pod.template.namespace)
 
 
 def _may_have_recovered(cluster: Cluster, report: StatusReport, service: Service) -> bool:

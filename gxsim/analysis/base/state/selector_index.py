@@ -33,6 +33,10 @@ class NearMiss(NamedTuple):
     member: LabelledObject
     unmet: tuple[Requirement, ...]
 
+    @classmethod
+    def of(cls, member: LabelledObject, selector: LabelSelector) -> NearMiss:
+        return cls(member, tuple(wanted for wanted in selector.requirements if not wanted.matches(member.labels)))
+
     @property
     def is_typo(self) -> bool:
         """Whether a misspelt label explains every unmet requirement."""
@@ -116,20 +120,16 @@ class SelectorIndex:
     def __init__(self, members: Iterable[LabelledObject]):
         self.members, self._index = [*members], LabelIndex()
         for number, member in enumerate(self.members):
-            self._index.add(
-                number, {*pod_index_keys(member.key[1], member.labels), *pod_index_keys(ANYWHERE, member.labels)}
-            )
+            keys = {*pod_index_keys(namespace, member.labels) for namespace in (member.key[1], ANYWHERE)}
+            self._index.add(number, keys)
 
     def matching(self, selector: LabelSelector, namespaces: Namespaces) -> Iterator[LabelledObject]:
         """Yield the indexed objects that *selector* matches in *namespaces*, which is None for all."""
         scope = next(iter(namespaces)) if namespaces is not None and len(namespaces) == 1 else ANYWHERE
         numbers = chain.from_iterable(self._index.nonempty_buckets(self._index.selector_keys(scope, selector)))
         members = (self.members[number] for number in numbers)
-        return (
-            member
-            for member in members
-            if (namespaces is None or member.key[1] in namespaces) and selector.matches(member.labels)
-        )
+        in_scope = (member for member in members if namespaces is None or member.key[1] in namespaces)
+        return (member for member in in_scope if selector.matches(member.labels))
 
     def nearest(
         self, selector: LabelSelector, namespaces: Namespaces, likely: Sequence[LabelledObject] = ()
@@ -145,10 +145,7 @@ class SelectorIndex:
         candidates += islice(self.matching(selector, None), 1)
         for remaining in filter(None, _leave_one_out(selector)):
             candidates += islice(self.matching(LabelSelector(remaining), namespaces), 1)
-        misses = [
-            NearMiss(member, tuple(wanted for wanted in selector.requirements if not wanted.matches(member.labels)))
-            for member in candidates
-        ]
+        misses = [NearMiss.of(member, selector) for member in candidates]
         return min(misses, key=lambda miss: not miss.is_typo, default=None)
 
     def _respelt(self, selector: LabelSelector) -> Iterator[LabelSelector]:

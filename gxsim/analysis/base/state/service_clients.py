@@ -39,11 +39,8 @@ class ServiceClients:
         for report in self._reported_outages:
             if report.kind == CLUSTER_OPERATOR and service.namespace == f"openshift-{report.name}":
                 return True
-            if (
-                service.namespace == report.namespace
-                and service.selector
-                and service.selector.matches(report.pod_labels)
-            ):
+            is_beside = service.namespace == report.namespace
+            if is_beside and service.selector and service.selector.matches(report.pod_labels):
                 return True
         return False
 

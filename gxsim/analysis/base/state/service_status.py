@@ -26,6 +26,7 @@ from gxsim.loader.render.unrendered import may_create_in
 from gxsim.model.k8s.cluster import SCALABLE_KINDS, Service
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.spec.model import Model
+from gxsim.util.grouping import group_by
 
 SYSTEM_NAMESPACE = "kube-system"
 # Suffixes of API groups whose objects are built in or only configure a running controller. No operator creates pods for
@@ -65,9 +66,8 @@ def find_dormant_services(case: Case, state: ClusterState, statuses: Mapping[str
     """Return the unused Services that are no mistake in a manifest: they are switched off, or left over."""
     clients = ServiceClients(case, state)
     unused = (service for service in state.cluster.services if statuses[service.key] is ServiceStatus.UNUSED)
-    return frozenset(
-        service.key for service in unused if clients.is_leftover(service) or clients.is_switched_off(service)
-    )
+    dormant = (service for service in unused if clients.is_leftover(service) or clients.is_switched_off(service))
+    return frozenset(service.key for service in dormant)
 
 
 def find_planned_paths(model: Model, statuses: Mapping[str, ServiceStatus]) -> dict[str, str]:
@@ -104,9 +104,8 @@ def may_get_pods(document: Document) -> bool:
     group = str(value_at(document.outline, ("apiVersion",))).rpartition("/")[0]
     if document.kind in OPERATOR_KINDS or document.kind.endswith(("Route", "Policy")):
         return False
-    return (document.kind, group) == ("Gateway", "gateway.networking.k8s.io") or (
-        "." in group and not group.endswith(WITHOUT_PODS)
-    )
+    is_gateway = (document.kind, group) == ("Gateway", "gateway.networking.k8s.io")
+    return is_gateway or ("." in group and not group.endswith(WITHOUT_PODS))
 
 
 class NamespaceCoverage:
@@ -134,9 +133,8 @@ class NamespaceCoverage:
 
     @cached_property
     def _with_pods(self) -> set[str]:
-        return {owner.namespace for owner in self._state.owners} | {
-            template.namespace for template in self._state.templates
-        }
+        of_owners = {owner.namespace for owner in self._state.owners}
+        return of_owners | {template.namespace for template in self._state.templates}
 
     @cached_property
     def _with_live_services(self) -> set[str]:
@@ -166,9 +164,8 @@ class _UnreadyServices:
         if service.selector is None or service.key in self._case.served_before or self._existing.selected_by(service):
             return ServiceStatus.DOWN
         index = self._owner_index
-        owners = (
-            self._state.owners[row] for row in index.lookup(index.selector_keys(service.namespace, service.selector))
-        )
+        rows = index.lookup(index.selector_keys(service.namespace, service.selector))
+        owners = (self._state.owners[row] for row in rows)
         workloads = [owner for owner in owners if service.selects(owner.template)]
         if any(map(self._wants_pods, workloads)):
             return ServiceStatus.DOWN
@@ -221,11 +218,8 @@ class _UnreadyServices:
     @cached_property
     def _workloads(self) -> defaultdict[str, list[Owner]]:
         """The top-level owners by namespace."""
-        by_namespace = defaultdict[str, list[Owner]](list)
-        for owner in self._state.owners:
-            if owner.parent == NO_OWNER and not owner.deleted:
-                by_namespace[owner.namespace].append(owner)
-        return by_namespace
+        owners = (owner for owner in self._state.owners if owner.parent == NO_OWNER and not owner.deleted)
+        return group_by(owners, lambda owner: owner.namespace)
 
     @cached_property
     def _owner_index(self) -> LabelIndex:

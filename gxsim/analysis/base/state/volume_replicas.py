@@ -43,9 +43,7 @@ def find_unlocated_copies(state: ClusterState) -> dict[str, frozenset[int]]:
             single[claim.key] = volume, system
     if not single:
         return {}
-    mounted = {
-        key for row in np.unique(state.pod_template[state.pod_active]) for key in state.templates[row].claim_keys
-    }
+    mounted = {*state.templates[row].claim_keys for row in np.unique(state.pod_template[state.pod_active])}
     hosts = {system: frozenset(_storage_nodes(state, system)) for system in {system for _, system in single.values()}}
     unlocated: dict[str, frozenset[int]] = {}
     for system, nodes in hosts.items():

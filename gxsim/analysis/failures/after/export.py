@@ -204,14 +204,11 @@ def _export_node(
 def _build_csi_node(csi_node: CSINode) -> Object:
     drivers = []
     for name in dict.fromkeys((*csi_node.limits, *csi_node.topology_keys)):
-        driver: Object = {
-            "name": name,
-            "nodeID": csi_node.name,
-            "topologyKeys": [*csi_node.topology_keys.get(name, ())],
-        }
-        drivers.append(
-            driver | {"allocatable": {"count": csi_node.limits[name]}} if name in csi_node.limits else driver
-        )
+        keys = list(csi_node.topology_keys.get(name, ()))
+        driver: Object = {"name": name, "nodeID": csi_node.name, "topologyKeys": keys}
+        if name in csi_node.limits:
+            driver["allocatable"] = {"count": csi_node.limits[name]}
+        drivers.append(driver)
     header = {"apiVersion": "storage.k8s.io/v1", "kind": "CSINode", "metadata": {"name": csi_node.name}}
     return header | {"spec": {"drivers": drivers}}
 
@@ -255,9 +252,8 @@ def _export_volume(volume: Volume, obj: Object | None, clock: SnapshotClock) -> 
             persistentVolumeReclaimPolicy=volume.reclaim_policy,
         )
         if volume.csi_driver:
-            obj = merge(
-                obj, "spec", csi={"driver": volume.csi_driver, "volumeHandle": volume.csi_handle or volume.name}
-            )
+            source = {"driver": volume.csi_driver, "volumeHandle": volume.csi_handle or volume.name}
+            obj = merge(obj, "spec", csi=source)
         if volume.node_affinity:
             obj = merge(obj, "spec", nodeAffinity={"required": encode_node_selector(volume.node_affinity)})
     if volume.claim and "claimRef" not in obj.get("spec", {}):
@@ -352,15 +348,13 @@ class WorkloadExporter:
         if owner.kind == "StatefulSet":
             current = revision_label(owner, owner.current_template) if owner.current_template else revision_label(owner)
             existing = int((state.pod_exists & (state.pod_owner == row)).sum())  # with those that are Terminating
-            return merge(
-                obj, "status", replicas=existing, updateRevision=revision_label(owner), currentRevision=current
-            )
+            obj = merge(obj, "status", replicas=existing)
+            return merge(obj, "status", updateRevision=revision_label(owner), currentRevision=current)
         conditions = [entry for entry in list_at(obj, "status", "conditions") if entry.get("type") != "ReplicaFailure"]
         if (message := self._rejections.get(row)) and count < owner.replicas:
             since = self._clock.format(self._clock.end_s)
-            conditions.append(
-                build_condition("ReplicaFailure", True, since, reason="FailedCreate", message=str(message))
-            )
+            failure = build_condition("ReplicaFailure", True, since, reason="FailedCreate", message=str(message))
+            conditions.append(failure)
         return merge(obj, "status", conditions=conditions or None)
 
     def _with_job_status(self, obj: Object, job: JobStatus, active: int) -> Object:
@@ -492,10 +486,8 @@ class PodExporter:
             owner = state.owners[row]
             metadata["ownerReferences"] = self._list_owner_references(row)
             if owner.kind == "DaemonSet" and template.node_affinity:
-                required = {
-                    "requiredDuringSchedulingIgnoredDuringExecution": encode_node_selector(template.node_affinity)
-                }
-                spec = merge(spec, "affinity", nodeAffinity=required)
+                terms = encode_node_selector(template.node_affinity)
+                spec = merge(spec, "affinity", nodeAffinity={"requiredDuringSchedulingIgnoredDuringExecution": terms})
             volumes = {volume.get("name"): volume for volume in spec.get("volumes") or ()}
             for claim in owner.workload.claim_templates:
                 source = {"claimName": owner.workload.pvc_name(claim, state.pod_names[pod])}

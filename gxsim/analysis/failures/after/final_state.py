@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
-from typing import TYPE_CHECKING, Protocol
+from typing import Protocol
 
 from gxsim.analysis.fit.placement.place import Placed, place_case
 from gxsim.analysis.inputs.case import without_autoscaling
@@ -17,9 +17,9 @@ from gxsim.loader.scenario.inputs import InputDocuments
 from gxsim.loader.usage.metrics import is_metrics
 from gxsim.model.base.notes import ASSUMED, LEFT_OUT, Note
 from gxsim.util.gc_tuning import collector_paused
-
-if TYPE_CHECKING:
-    from gxsim.analysis.fit.placement.totals import CapacityTotals
+lazy from gxsim.analysis.failures.after.export import export_state
+lazy from gxsim.analysis.fit.placement.totals import CapacityTotals
+lazy from gxsim.analysis.fit.placement.totals_change import compare_capacity
 
 
 class HasFinalState(Protocol):
@@ -96,7 +96,6 @@ class FinalState:
 
     def compare(self, by: str, *, namespace: str = "", sort_by: str = "") -> CapacityTotals:
         """Return the totals before and after, by the keys in *by*. Raises ScenarioError."""
-        from gxsim.analysis.fit.placement.totals_change import compare_capacity  # start-up time
 
         return compare_capacity(self.before, self.after, self.when, by, namespace=namespace, sort_by=sort_by)
 
@@ -133,9 +132,8 @@ class FinalState:
         moment = Note(category=ASSUMED, subject="the cluster", reason=f"as simulated {self.when}", first=True)
         gaps = [note for note in self.notes if note.gap]
         known = {note.subject for note in case.notes}
-        gaps += [
-            note for note in reloaded.notes if note.category == LEFT_OUT and note.gap and note.subject not in known
-        ]
+        left_out = (note for note in reloaded.notes if note.category == LEFT_OUT)
+        gaps += [note for note in left_out if note.gap and note.subject not in known]
         notes = tuple(dict.fromkeys((moment, *case.notes, *gaps)))
         return replace(
             case,
@@ -152,6 +150,5 @@ class FinalState:
 
     @cached_property
     def _documents(self) -> tuple[Document, ...]:
-        from gxsim.analysis.failures.after.export import export_state  # start-up time
 
         return export_state(self.case, self.state, self.end_s, self.failed_zones)

@@ -22,6 +22,10 @@ from gxsim.simulation.raft.profiles import group_profile
 from gxsim.simulation.reasons import Reason, ReasonCode
 from gxsim.util.kernels.uptime import Windows, union_windows
 from gxsim.util.rng import Streams
+lazy from gxsim.fabric.assembly import build_channel
+lazy from gxsim.fabric.backlog import normal_latency_limit_s
+lazy from gxsim.fabric.stalls import find_certain_stalls, find_hung_windows, find_possible_stalls, overlap_s
+lazy from gxsim.simulation.engine.raft_groups import simulate_elections
 
 
 def with_channel_stalls(impacts: Iterable[Impact], health: Health, from_s: float, seed: int) -> list[Impact]:
@@ -46,9 +50,8 @@ def predict_channel_stalls(health: Health, nodes: Collection[int]) -> Iterator[I
 
 def find_channel_outage(impacts: Iterable[Impact], name: str) -> Impact | None:
     """Return the impact that takes the channel *name* down according to the dependency graph, if any."""
-    return next(
-        (impact for impact in impacts if impact.is_down and impact.object == ObjectRef(CHANNEL, "", name)), None
-    )
+    channel = ObjectRef(CHANNEL, "", name)
+    return next((impact for impact in impacts if impact.is_down and impact.object == channel), None)
 
 
 def extend_outage(impact: Impact, windows: Windows, horizon_s: float) -> Impact:
@@ -76,11 +79,6 @@ def _is_disturbed(ledger: Ledger, health: Health, from_s: float) -> bool:
 
 def _bound_stall(ledger: Ledger, down: Impact | None, health: Health, from_s: float, seed: int) -> Impact | None:
     """Return the outage *down* of *ledger*, or else a new stall, with the range that its connections allow."""
-    # deferred for a faster start-up: most clusters have no channel
-    from gxsim.fabric.assembly import build_channel
-    from gxsim.fabric.backlog import normal_latency_limit_s
-    from gxsim.fabric.stalls import find_certain_stalls, find_hung_windows, find_possible_stalls, overlap_s
-    from gxsim.simulation.engine.raft_groups import simulate_elections
 
     timeline, horizon_s = health.timeline, health.timeline.horizon_s
     group = health.intrinsic.groups[group_vertex(ledger.orderers)]

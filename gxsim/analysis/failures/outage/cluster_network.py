@@ -90,11 +90,8 @@ class ClusterNetwork:
 
         Any other vertex is treated as an external host.
         """
-        return (
-            self.parties.workloads.get(vertex)
-            or self.parties.services.get(vertex)
-            or ConnectionPeer(vertex, OUTSIDE.ends)
-        )
+        known = self.parties.workloads.get(vertex) or self.parties.services.get(vertex)
+        return known or ConnectionPeer(vertex, OUTSIDE.ends)
 
     def find_denied_traffic(self) -> Iterator[DeniedTraffic]:
         """Yield the denied ingress traffic and DNS lookups that are no declared dependency."""
@@ -121,10 +118,8 @@ class ClusterNetwork:
     def needs_dns(self, party: ConnectionPeer) -> bool:
         """Return True if the workload calls a Service, a host or its peers by name."""
         removed = (dependency for dependency in self.graph.restrictions.removed if dependency.source == party.vertex)
-        calls = any(
-            dependency.target.kind in (SERVICE, *HOST_KINDS)
-            for dependency in (*self.graph.direct_dependencies(party.vertex), *removed)
-        )
+        dependencies = (*self.graph.direct_dependencies(party.vertex), *removed)
+        calls = any(dependency.target.kind in (SERVICE, *HOST_KINDS) for dependency in dependencies)
         return calls or party.key in self.members_without_dns
 
     def entry_calls(self, objects: Sequence[Document]) -> Iterator[EntryCall]:

@@ -1,7 +1,6 @@
 """Tell from one run how hard the pods that it creates compete for room on the nodes."""
 
 from functools import cached_property
-from typing import TYPE_CHECKING
 
 import numpy as np
 from numpy.typing import NDArray
@@ -13,9 +12,7 @@ from gxsim.kube.state import PENDING, ClusterState, pod_workload_kind
 from gxsim.kube.state.node_pools import PoolActivity
 from gxsim.kube.state.timeline import NODE_QUANTITIES, Timeline
 from gxsim.model.k8s.fit_error import Constraint
-
-if TYPE_CHECKING:
-    from gxsim.analysis.base.runs.runner import SimulationStart
+lazy from gxsim.analysis.base.runs.runner import SimulationStart
 
 
 class Competition:

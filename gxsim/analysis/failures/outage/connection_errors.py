@@ -10,7 +10,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from functools import cached_property, partial
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 import numpy as np
 
@@ -34,9 +34,7 @@ from gxsim.simulation.dependencies.propagation import WORKING
 from gxsim.simulation.reasons import Reason, ReasonCode
 from gxsim.util.kernels.uptime import NEVER, Windows, intersect_windows, subtract_windows, union_windows
 from gxsim.util.units import listed
-
-if TYPE_CHECKING:
-    from gxsim.analysis.failures.outage.failure_screen import FailureScreen
+lazy from gxsim.analysis.failures.outage.failure_screen import FailureScreen
 
 MIN_ADDED_S = 1.0  # assumed: endpoints reach kube-proxy within a second, so less than this is no finding
 REASONS = {
@@ -140,9 +138,8 @@ class RunErrors:
             else:  # a load balancer notices a failed node sooner than the control plane
                 may_lose_entry = not self._tolerance.is_within(self._detection_s)
             if services or may_lose_entry or self._errors.partitions:
-                yield from self._examine(
-                    ObjectRef(*entry), [entry], partial(self._errors.of_users, users, has_outages=False)
-                )
+                measure = partial(self._errors.of_users, users, has_outages=False)
+                yield from self._examine(ObjectRef(*entry), [entry], measure)
 
     def _select_services(self) -> list[Vertex]:
         """List the Services whose errors may matter. For most failures and targets there are none."""

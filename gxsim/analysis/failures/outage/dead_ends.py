@@ -41,11 +41,8 @@ def find_dead_ends(classifier: ImpactClassifier, namespace: str = "") -> tuple[I
 def find_unseen_backends(classifier: ImpactClassifier, namespace: str = "") -> tuple[Impact, ...]:
     """Return an impact of unknown duration for each host whose backend the manifests should define, but do not."""
     impacts = _broken_route_impacts(classifier, is_certain=False)
-    return tuple(
-        replace(impact, effect=Effect.AT_RISK, downtime_s=None)
-        for impact in impacts
-        if namespace in ("", impact.object.namespace)
-    )
+    in_scope = (impact for impact in impacts if namespace in ("", impact.object.namespace))
+    return tuple(replace(impact, effect=Effect.AT_RISK, downtime_s=None) for impact in in_scope)
 
 
 def _broken_route_impacts(classifier: ImpactClassifier, *, is_certain: bool) -> Iterator[Impact]:

@@ -77,18 +77,16 @@ def _collect_denials(
     """Combine the *denied_calls* with the denials of ledgers, consensus groups and monitoring."""
     calls = [(_row_kind(dependency, health.model), denial) for dependency, denial in denied_calls]
     calls += [(LEDGER, denial) for denial in _channel_denials(health)]
-    calls += [
-        (CONSENSUS, denial) for links in health.intrinsic.voter_links.values() for denial in links.denied_connections()
-    ]
+    for links in health.intrinsic.voter_links.values():
+        calls += [(CONSENSUS, denial) for denial in links.denied_connections()]
     by_kind: DenialsByKind = {kind: [denial for call_kind, denial in calls if call_kind == kind] for kind in KINDS}
     notes = [note for group, links in health.intrinsic.voter_links.items() for note in links.notes(group.key)]
     try:
         by_kind |= find_monitoring_denials()
     except ScenarioError:
         reason = "the monitoring configuration has an error; see gxsim alerts"
-        notes.append(
-            Note(category=UNKNOWN, subject="denied scrapes and notifications", reason=reason, no_gap=NoGap.NOT_ASKED)
-        )
+        subject = "denied scrapes and notifications"
+        notes.append(Note(category=UNKNOWN, subject=subject, reason=reason, no_gap=NoGap.NOT_ASKED))
     return denied_connection_table(by_kind, health.timeline.horizon_s, case.file_names), notes
 
 

@@ -237,10 +237,8 @@ class _Outages:
 
     def list_intervals(self) -> dict[Vertex, HealthInterval]:
         """Return the period in which each object is certainly down."""
-        certain = (vertex for vertex, state in self._causes if state == FAILS)
-        return {
-            vertex: self._build_outage(vertex, self._causes[vertex, FAILS], FAILS).intervals[0] for vertex in certain
-        }
+        roots = {vertex: root for (vertex, state), root in self._causes.items() if state == FAILS}
+        return {vertex: self._build_outage(vertex, root, FAILS).intervals[0] for vertex, root in roots.items()}
 
     def build_impact(self, vertex: Vertex) -> Impact:
         """Return the outage of *vertex*, divided among its causes as a run divides it."""
@@ -371,9 +369,8 @@ class PodClassifier:
         """Return the longest time that any application needs to be Ready once its container has started."""
         _, pods = np.unique(self._state.pod_template, return_index=True)
         lifecycles = (self._lifecycles.for_pod(self._state, pod) for pod in pods.tolist())
-        return max(
-            max(timing.ready_s, timing.min_ready_s, *timing.ranges_s.get("ready_s", ())) for timing in lifecycles
-        )
+        starts_s = ((timing.ready_s, timing.min_ready_s, *timing.ranges_s.get("ready_s", ())) for timing in lifecycles)
+        return max(map(max, starts_s))
 
     def _recovers_others(self, pod: int) -> bool:
         """Return True for the pod of an operator or a node autoscaler, without which others may take longer."""
@@ -391,9 +388,8 @@ class PodClassifier:
         if timing.ranges_s or may_not_serve or not all(map(self._baseline.is_unaffected, needs)):
             return None
         owner = None if state.pod_owner[pod] == NO_OWNER else state.owners[state.pod_owner[pod]]
-        blockers = [
-            rescheduling_blocker(state, pod, [node], kind) for kind in (NodeDisruption.FAILURE, NodeDisruption.FAILOVER)
-        ]
+        disruptions = NodeDisruption.FAILURE, NodeDisruption.FAILOVER
+        blockers = [rescheduling_blocker(state, pod, [node], disruption) for disruption in disruptions]
         pool, software = find_pool(state.cluster.node_pools, state.nodes[node]), find_software(template)
         ordinal = int(state.pod_ordinal[pod]) if workload.kind == "StatefulSet" else None
         start_s, pull_s = timing.start_s + timing.min_ready_s, START_STEP_S * math.ceil(timing.pull_s / START_STEP_S)

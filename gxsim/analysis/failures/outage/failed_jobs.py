@@ -77,20 +77,11 @@ def detect_failed_jobs(run: ObservedRun) -> Iterator[Impact]:
     """Yield the Jobs that fail permanently, and the run-to-completion pods without a Job that fail."""
     for job in run.derive(failed_jobs_table).records():
         subject = run.derive(_index_cron_jobs).get(job.job, object_ref(job.job, "Job"))
-        yield Impact(
-            subject,
-            Effect.JOB_FAILS,
-            job.decided_by,
-            FailedJob(job.job, job.still_runs),
-            extra_details=structs.asdict(job),
-        )
+        payload = FailedJob(job.job, job.still_runs)
+        yield Impact(subject, Effect.JOB_FAILS, job.decided_by, payload, extra_details=structs.asdict(job))
     for pod in failed_pods_table(run.timeline, float(np.nextafter(run.from_s, 0.0)), run.namespace).records():
-        yield Impact(
-            object_ref(pod.pod, "Pod"),
-            Effect.POD_DELETED,
-            payload=FailedPod(pod.controller_kind),
-            extra_details=structs.asdict(pod),
-        )
+        subject, failed = object_ref(pod.pod, "Pod"), FailedPod(pod.controller_kind)
+        yield Impact(subject, Effect.POD_DELETED, payload=failed, extra_details=structs.asdict(pod))
 
 
 def _index_cron_jobs(run: ObservedRun) -> dict[str, ObjectRef]:
@@ -131,10 +122,8 @@ def _find_possible_job_failures(failure: SimulatedFailure) -> dict[str, Event]:
     They are simulated as endless, so a missed deadline means nothing and is ignored. A CronJob's Jobs are reported
     under its name, because it is unknown which of them would be running.
     """
-    notes = failure.start.state.notes
-    if failure.lost_s <= MAX_WARM_UP_S or not any(
-        note.about == ABOUT_RUN_TIMES and note.category == UNKNOWN for note in notes
-    ):
+    unknown = (note for note in failure.start.state.notes if note.category == UNKNOWN)
+    if failure.lost_s <= MAX_WARM_UP_S or not any(note.about == ABOUT_RUN_TIMES for note in unknown):
         return {}
     run = next(simulate_failures(failure.start.with_endless_jobs(), (), [failure.run.spec]))
     events, owners = _find_job_failures(failure, run.timeline), run.state.owners
@@ -210,19 +199,9 @@ def failed_pods_table(timeline: Timeline, lost_s: float, namespace: str = "") ->
     was_running = (timeline.at("pod_phase", lost_s) == PHASE_RUNNING) & (timeline.at("pod_terminating", lost_s) == 0)
     on_failed_node = (state.pod_node != PENDING) & (state.node_down[state.pod_node] > 0)
     has_ended = (state.pod_phase == PHASE_FAILED) | state.pod_terminating | on_failed_node
-    failed = [
-        pod
-        for pod in np.flatnonzero(one_off_pods(state) & was_running & has_ended).tolist()
-        if not returns_with_node(state.template_of(pod))
-    ]
     rows = []
-    for pod in sorted(failed, key=state.pod_key):
-        if is_in_namespace(state.pod_key(pod), namespace):
-            owner = unsimulated_owner(state, pod)
-            kind = owner.kind if owner else ""
-            rows.append(
-                FailedPodRow(
-                    pod=state.pod_key(pod), controller=describe_unsimulated_owner(state, pod), controller_kind=kind
-                )
-            )
+    for pod in sorted(np.flatnonzero(one_off_pods(state) & was_running & has_ended).tolist(), key=state.pod_key):
+        if is_in_namespace(state.pod_key(pod), namespace) and not returns_with_node(state.template_of(pod)):
+            owner, controller = unsimulated_owner(state, pod), describe_unsimulated_owner(state, pod)
+            rows.append(FailedPodRow(state.pod_key(pod), controller, controller_kind=owner.kind if owner else ""))
     return FAILED_PODS.build(rows)

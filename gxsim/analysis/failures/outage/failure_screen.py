@@ -204,11 +204,8 @@ class FailureScreen:
     def find_stuck(self, nodes: Nodes) -> set[Vertex]:
         """Return the objects that go down and have no pod that is rescheduled. They probably stay down."""
         state, pods_of = self._state, self._baseline.intrinsic.pods
-        stuck = {
-            pod
-            for pod in pods_on_nodes(state, nodes)
-            if not is_reschedulable(state, pod, nodes, NodeDisruption.FAILURE)
-        }
+        pods = pods_on_nodes(state, nodes)
+        stuck = {pod for pod in pods if not is_reschedulable(state, pod, nodes, NodeDisruption.FAILURE)}
         return {vertex for vertex in self.impact(nodes).down if pods_of(vertex) and stuck.issuperset(pods_of(vertex))}
 
     def find_failed_groups(self, nodes: Nodes) -> set[Vertex]:
@@ -287,21 +284,16 @@ class FailureScreen:
         subjects = [replicas.subject for replicas in failed if not replicas.is_data]
         vertices = {subject for subject in subjects if isinstance(subject, Vertex)}
         cut = [subject for subject in subjects if isinstance(subject, Dependency)]
-        has_dependents = bool(cut) or any(
-            not vertices.issuperset(self._graph.direct_dependents(vertex)) for vertex in vertices
-        )
+        dependents_of = self._graph.direct_dependents
+        has_dependents = bool(cut) or any(not vertices.issuperset(dependents_of(vertex)) for vertex in vertices)
         states = propagate_failure(self._graph, vertices, cut=cut, down=self._down_before) if has_dependents else {}
         dependents = {vertex for vertex in states.keys() - vertices if vertex in self._graph.workloads}
         states |= {replicas.subject: FAILS for replicas in failed if isinstance(replicas.subject, Vertex)}
-        worse = {
-            vertex for vertex, status in states.items() if status >= MAY_FAIL and status > self._before.get(vertex, 0)
-        }
+        affected = (vertex for vertex, status in states.items() if status >= MAY_FAIL)
+        worse = {vertex for vertex in affected if states[vertex] > self._before.get(vertex, 0)}
+        clients = (worse & dependents) - self._graph.internal
         reported = worse & self._reported
-        reported |= {
-            workload
-            for workload in (worse & dependents) - self._graph.internal
-            if not self._graph.services_selecting(workload)
-        }
+        reported |= {client for client in clients if not self._graph.services_selecting(client)}
         reached = set(self._graph.with_dependents(vertices)) - vertices if has_dependents else set()
         only_quorums = all(vertex.kind in (GROUP, CONTROL_PLANE.kind) for vertex in reached)
         return GraphImpact(
@@ -400,9 +392,7 @@ class FailureScreen:
     @cached_property
     def _start_dependencies(self) -> set[Vertex]:
         """The objects without which some replacement pod cannot start."""
-        targets = (
-            dependency.target for dependency in self._graph.dependencies if dependency.blocks_startup or dependency.need
-        )
+        targets = (edge.target for edge in self._graph.dependencies if edge.blocks_startup or edge.need)
         return {CONTROL_PLANE, *self._graph.vertices_by_kind(WEBHOOK), *targets}
 
     @cached_property

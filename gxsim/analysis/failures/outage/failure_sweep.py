@@ -247,18 +247,16 @@ class FailureSweep:
         down, at_risk = self.screen.added_outages(failure)
         observed = [Impact(ObjectRef(*vertex), Effect.DOWN) for vertex in sorted(down)]
         observed += [Impact(ObjectRef(*vertex), Effect.AT_RISK) for vertex in sorted(at_risk)]
-        observed += (
-            stall for stall in predict_channel_stalls(self.baseline, failure.nodes) if stall.vertex not in down
-        )
+        stalls = predict_channel_stalls(self.baseline, failure.nodes)
+        observed += (stall for stall in stalls if stall.vertex not in down)
         impacts = list(find_impacts(observed, self.classifier, self.namespace)) if observed else []
         for node in failure.nodes if failure.kind == FailureKind.NODES else ():
             alone = self.predict(fail_nodes(self.start.state, (node,)))
             impacts += (impact for impact in alone.impacts if impact.effect in (Effect.DOWN, Effect.AT_RISK))
         impacts.sort(key=lambda impact: (impact.is_down, impact.observed_s))
         worst = {impact.object: impact for impact in impacts}
-        if failure.kind != FailureKind.NODES and (
-            failovers := [*predict_failovers(self.baseline, failure.nodes, down)]
-        ):
+        is_single = failure.kind != FailureKind.NODES
+        if is_single and (failovers := [*predict_failovers(self.baseline, failure.nodes, down)]):
             for impact in find_impacts(failovers, self.classifier, self.namespace):
                 worst.setdefault(impact.object, impact)
         return Damage(

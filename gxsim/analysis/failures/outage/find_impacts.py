@@ -280,14 +280,8 @@ def denial_impact(link: DeniedConnectionRow, namespace: str) -> Impact:
     """Return the impact of a row of the table ``refused_connections``. It concerns the namespaces at both ends."""
     end = link.caller if namespace in ("", object_ref(link.caller).namespace) else link.target
     denial = DeniedLink(link.caller, link.target, link.port, link.policy, link.source, link.from_s)
-    return Impact(
-        object_ref(end),
-        Effect.DENIED,
-        link.why,
-        denial,
-        is_inferred=not link.is_certain,
-        extra_details=structs.asdict(link),
-    )
+    subject, details = object_ref(end), structs.asdict(link)
+    return Impact(subject, Effect.DENIED, link.why, denial, is_inferred=not link.is_certain, extra_details=details)
 
 
 def race_impacts(races: Table[RaceRow]) -> Iterator[Impact]:
@@ -375,11 +369,8 @@ def _route_impacts(impacts: Sequence[Impact], classifier: ImpactClassifier) -> l
     for effect in sorted({impact.effect for impact in downtimes}, key=list(Effect).index):
         down = dict[Vertex, Impact]()
         for impact in downtimes:
-            if (
-                impact.effect is effect
-                and not is_race(impact)
-                and not (impact.is_preexisting and impact.vertex in down)
-            ):
+            is_superseded = impact.is_preexisting and impact.vertex in down
+            if impact.effect is effect and not (is_race(impact) or is_superseded):
                 down[impact.vertex] = impact
         for host in classifier.hosts_behind(down) if down else ():
             if host not in by_host:
@@ -443,10 +434,8 @@ def _overloaded_hosts(impacts: Sequence[Impact], classifier: ImpactClassifier) -
         causes = [overloads[key] for service in services for key in backends.get(service, ()) if key in overloads]
         if causes and host not in down:
             main = max(causes, key=lambda cause: (cause.verdict, cause.downtime_s))
-            impact_class = max(route.impact_class for route in routes)
-            hosts.append(
-                replace(main, object=host, dependency=main.object, impact_class=impact_class, is_entry_point=True)
-            )
+            highest = max(route.impact_class for route in routes)
+            hosts.append(replace(main, object=host, dependency=main.object, impact_class=highest, is_entry_point=True))
     return hosts
 
 

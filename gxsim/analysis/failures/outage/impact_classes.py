@@ -5,7 +5,7 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 from fnmatch import fnmatchcase
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from gxsim.analysis.base.state.route_backends import BrokenBackend, find_broken_backends
 from gxsim.analysis.failures.outage.impact import HOST, LEADING_KINDS, WORKLOAD, Impact, ImpactClass, is_route
@@ -28,9 +28,7 @@ from gxsim.simulation.dependencies.graph import SERVICE, Vertex, service_vertex
 from gxsim.simulation.dependencies.workloads import BATCH_KINDS
 from gxsim.simulation.reasons import Reason, ReasonCode
 from gxsim.util.sharing import SharedResults
-
-if TYPE_CHECKING:  # commands that simulate nothing do not load the simulator
-    from gxsim.analysis.base.runs.runner import SimulationStart
+lazy from gxsim.analysis.base.runs.runner import SimulationStart  # only commands that simulate load the simulator
 
 SERVING_KINDS = (ANSWER, READY, ALIVE)  # the dependencies without which requests fail
 
@@ -111,9 +109,8 @@ class ImpactClassifier:
         leading = leader_services(self.state)
         internal = (service.key for service in self.state.cluster.services if service.type == "ClusterIP")
         vertices = (service_vertex(key) for key in internal if key in leading)
-        return frozenset(
-            vertex for vertex in vertices if not (self.graph.direct_dependents(vertex) or self.count_hosts(vertex))
-        )
+        uncalled = (vertex for vertex in vertices if not self.graph.direct_dependents(vertex))
+        return frozenset(vertex for vertex in uncalled if not self.count_hosts(vertex))
 
     def is_background(self, vertex: Vertex) -> bool:
         """Return True if a pause of *vertex* goes unnoticed."""
@@ -153,10 +150,8 @@ class ImpactClassifier:
 
     def proxies_of(self, namespace: str) -> set[str]:
         """Return the keys of the Services through which users reach the hosts of *namespace*."""
-        hosts = self.routes_by_host.items()
-        return {
-            route.proxy.key for host, routes in hosts if host.namespace == namespace for route in routes if route.proxy
-        }
+        routes = (*of_host for host, of_host in self.routes_by_host.items() if host.namespace == namespace)
+        return {route.proxy.key for route in routes if route.proxy}
 
     @cached_property
     def proxies(self) -> frozenset[Vertex]:
@@ -215,11 +210,9 @@ class ImpactClassifier:
         """The entry points and their proxies, DNS, quorums and what is configured as critical, with all they need."""
         roots = [vertex for vertex in self.graph.vertices if vertex.kind in LEADING_KINDS]
         roots += self.load_balancers
-        roots += (
-            workload
-            for workload, software in self.software.items()
-            if software.category is Category.INGRESS and not software.is_background
-        )
+        for workload, software in self.software.items():
+            if software.category is Category.INGRESS and not software.is_background:
+                roots.append(workload)
         for routes in self.routes_by_host.values():
             critical = (route for route in routes if route.impact_class is ImpactClass.CRITICAL)
             roots += (vertex for route in critical for vertex in route.services)
@@ -282,14 +275,12 @@ class ImpactClassifier:
     @cached_property
     def software(self) -> dict[Vertex, Software]:
         """The catalogue entry of each long-running workload that has one."""
-        templates = {
-            workload: self._template(workload) for workload in self.graph.workloads if workload.kind not in BATCH_KINDS
-        }
-        return {
-            workload: software
-            for workload, template in templates.items()
-            if template and (software := find_software(template, self.model.software))
-        }
+        catalogued = {}
+        for workload in self.graph.workloads:
+            template = None if workload.kind in BATCH_KINDS else self._template(workload)
+            if template and (software := find_software(template, self.model.software)):
+                catalogued[workload] = software
+        return catalogued
 
     @cached_property
     def _workloads_by_key(self) -> dict[str, Vertex]:

@@ -1,6 +1,5 @@
 """Find the Services that users cannot reach even without a failure, because of a route or a NetworkPolicy."""
 
-from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from functools import cached_property
 from typing import NamedTuple
@@ -19,6 +18,7 @@ from gxsim.simulation.dependencies.build import get_graph
 from gxsim.simulation.dependencies.entry_points import EntryPoint, EntryPointFinder
 from gxsim.simulation.dependencies.graph import service_vertex
 from gxsim.simulation.dependencies.proxies import EXPOSED
+from gxsim.util.grouping import group_by
 from gxsim.util.units import listed
 
 
@@ -51,9 +51,7 @@ class IngressPaths:
     @cached_property
     def blocked(self) -> dict[str, BlockedIngress]:
         """The first blocked path to each Service that has one, by Service key."""
-        routes = defaultdict[str, list[EntryPoint]](list)
-        for entry in self.entries.routed_entries():
-            routes[entry.service].append(entry)
+        routes = group_by(self.entries.routed_entries(), lambda entry: entry.service)
         blocked = {path.service: path for path in self._find_missing_backends()}
         for key, service in self.entries.services.items():
             checks = [self._check_route(entry) for entry in routes[key]]
@@ -85,14 +83,10 @@ class IngressPaths:
         """Check the path through an Ingress or HTTPRoute and its controller. Return None if it is open."""
         assert entry.route is not None
         port, ports = entry.route.port, self.entries.services[entry.service].ports
-        if (
-            port
-            and ports
-            and not any(port in (declared.port, declared.name, declared.target_port) for declared in ports)
-        ):
-            return BlockedIngress(
-                entry.service, f"it has no port {port}, to which {entry.why} routes", is_certain=False
-            )
+        is_declared = any(port in (declared.port, declared.name, declared.target_port) for declared in ports)
+        if port and ports and not is_declared:
+            why = f"it has no port {port}, to which {entry.why} routes"
+            return BlockedIngress(entry.service, why, is_certain=False)
         if not self.state.cluster.network_policies:
             return None
         if not entry.proxy:
@@ -100,12 +94,9 @@ class IngressPaths:
         if self.entries.services[entry.proxy].type in EXPOSED and (blocked := self._check_external_access(entry.proxy)):
             return BlockedIngress(entry.service, f"its ingress controller {entry.proxy} is unreachable: {blocked.why}")
         target = self._party(entry.service)
-        why = self._explain_denial(self._party(entry.proxy), target, routed_ports(target, entry.route))
-        return (
-            BlockedIngress(entry.service, f"its ingress controller {entry.proxy} cannot reach it: {why}")
-            if why
-            else None
-        )
+        if why := self._explain_denial(self._party(entry.proxy), target, routed_ports(target, entry.route)):
+            return BlockedIngress(entry.service, f"its ingress controller {entry.proxy} cannot reach it: {why}")
+        return None
 
     def _check_external_access(self, service: str) -> BlockedIngress | None:
         """Check whether NetworkPolicies deny traffic from outside the cluster. Return None if they do not."""
@@ -123,10 +114,9 @@ class IngressPaths:
         policies, target = self._connections.policies, self._party(service)
         if not is_namespace_isolated(policies, target):
             return None
-        has_rule = any(policy.ingress for end in target.ends for policy in policies.selecting(end, INGRESS))
-        return (
-            BlockedIngress(service, "NetworkPolicies admit only pods of its namespace", False) if has_rule else blocked
-        )
+        if any(policy.ingress for end in target.ends for policy in policies.selecting(end, INGRESS)):
+            return BlockedIngress(service, "NetworkPolicies admit only pods of its namespace", is_certain=False)
+        return blocked
 
     def _explain_denial(self, source: ConnectionPeer, target: ConnectionPeer, ports: PortSet | None = None) -> str:
         """Explain why NetworkPolicies deny the connection from *source* to *target*; empty if they do not."""

@@ -64,9 +64,8 @@ class LostData:
         state, missing = self.failure.start.state, dict[int, list[str]]()
         for pod, fate in self.failure.rescheduled.items():
             if paths := required_paths(self.state, pod):
-                neighbours = np.flatnonzero(
-                    state.pod_active & (state.pod_node == state.node_index[fate.successor_node])
-                )
+                is_on_new_node = state.pod_node == state.node_index[fate.successor_node]
+                neighbours = np.flatnonzero(state.pod_active & is_on_new_node)
                 present = {path for other in neighbours.tolist() for path in required_paths(state, other)}
                 missing[pod] = [path for path in paths if path not in present]
         return {pod: paths for pod, paths in missing.items() if paths}
@@ -107,9 +106,8 @@ class LostData:
 
     def systems_with_unknown_replicas(self) -> tuple[str, ...]:
         """Return the names of the storage systems with a volume that may have no replica on a surviving node."""
-        unknown = (
-            volume for _, volume in self._bound_volumes() if self.sole_replica_nodes.get(volume.name, []) is None
-        )
+        volumes = (volume for _, volume in self._bound_volumes())
+        unknown = (volume for volume in volumes if self.sole_replica_nodes.get(volume.name, []) is None)
         return tuple(dict.fromkeys(system.name for volume in unknown if (system := find_storage_system(volume))))
 
     def notes_on_unknown_volumes(self) -> Iterator[Note]:
@@ -133,10 +131,8 @@ class LostData:
             return set()
         cluster = self.failure.start.case.cluster
         known_classes = {storage_class.name for storage_class in cluster.storage_classes if not storage_class.assumed}
-        with_known_class = {
-            claim.key for claim in cluster.claims if claim.storage_class in known_classes and not claim.assumed
-        }
-        return self.pvcs_without_pv - with_known_class
+        given = (claim for claim in cluster.claims if not claim.assumed)
+        return self.pvcs_without_pv - {claim.key for claim in given if claim.storage_class in known_classes}
 
     @cached_property
     def pvcs_without_pv(self) -> set[str]:

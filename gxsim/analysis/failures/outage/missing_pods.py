@@ -78,14 +78,8 @@ def detect_missing_pods(failure: SimulatedFailure) -> Iterator[Impact]:
     for pods in missing.records():
         severity = Verdict.UNKNOWN if pods.workload in uncertain else None
         payload = MissingPods(pods.pods, pods.kind, pods.cause, pods.for_good, pods.leaves, pods.is_outage)
-        yield Impact(
-            _refer_to_workload(failure, pods.kind, pods.workload),
-            Effect.PODS_MISSING,
-            pods.why,
-            payload,
-            severity=severity,
-            extra_details=structs.asdict(pods),
-        )
+        subject, details = _refer_to_workload(failure, pods.kind, pods.workload), structs.asdict(pods)
+        yield Impact(subject, Effect.PODS_MISSING, pods.why, payload, severity=severity, extra_details=details)
     if not failure.nodes:  # pods that are made to fail wait for no node
         return
     replicas = [row for row in failure.unrecovered if row.kind in SCALABLE_KINDS and _has_stopped(failure, row)]
@@ -98,14 +92,8 @@ def detect_missing_pods(failure: SimulatedFailure) -> Iterator[Impact]:
     for workload, count in (+stopped).items():
         if workload in failure.derive(_find_worse_than_baseline):
             row = first_rows[workload]
-            payload = MissingPods(count, row.kind, row.cause)
-            yield Impact(
-                _refer_to_workload(failure, row.kind, workload),
-                Effect.PODS_MISSING,
-                row.why,
-                payload,
-                severity=Verdict.OK,
-            )
+            subject, payload = _refer_to_workload(failure, row.kind, workload), MissingPods(count, row.kind, row.cause)
+            yield Impact(subject, Effect.PODS_MISSING, row.why, payload, severity=Verdict.OK)
 
 
 def _refer_to_workload(failure: SimulatedFailure, kind: str, workload: str) -> ObjectRef:
@@ -170,19 +158,14 @@ class _MissingPodFinder:
                 reason, cause = pinned, pinned.cause
             key = name, unrecovered.kind, cause
             if key not in groups:
+                is_permanent = cause in PERMANENT_CAUSES or (is_repaired and cause in PLACEMENT_CAUSES)
                 groups[key] = MissingPodsRow(
                     workload=name,
                     kind=unrecovered.kind,
                     pods=0,
-                    for_good=(
-                        bool(obstacle) or cause in PERMANENT_CAUSES or (is_repaired and cause in PLACEMENT_CAUSES)
-                    ),
+                    for_good=bool(obstacle) or is_permanent,
                     cause=cause,
-                    why=(
-                        describe_restart_obstacle(self._written, obstacle)
-                        if obstacle
-                        else self._explain(unrecovered, reason)
-                    ),
+                    why=self._explain(unrecovered, reason, obstacle),
                     leaves=self._quorum_warnings.get(name, ""),
                     is_outage=name in down and (cause == unrecovered.cause or not (denial or obstacle)),
                 )
@@ -229,11 +212,8 @@ class _MissingPodFinder:
         For a Terminating pod, this is what would block the replacement once the pod is gone.
         """
         owner = self._find_owner(unrecovered)
-        if (
-            unrecovered.cause in ADMISSION_CAUSES
-            and owner != NO_OWNER
-            and (rejection := self.failure.pod_reasons.last_rejection(owner))
-        ):
+        is_rejected = unrecovered.cause in ADMISSION_CAUSES and owner != NO_OWNER
+        if is_rejected and (rejection := self.failure.pod_reasons.last_rejection(owner)):
             return rejection
         pod = self._pods.get((unrecovered.workload, unrecovered.pod))
         if pod is not None and self.state.pod_terminating[pod]:
@@ -244,18 +224,20 @@ class _MissingPodFinder:
                 return Reason(ReasonCode.REJECTED_BY_ADMISSION, details={"message": str(denial), "denial": denial})
         return None
 
-    def _explain(self, unrecovered: UnrecoveredRow, reason: Reason | None) -> Reason | str:
+    def _explain(
+        self, unrecovered: UnrecoveredRow, reason: Reason | None, obstacle: RestartObstacle | None
+    ) -> Reason | str:
         """Explain a missing pod, naming the rejected field or the scheduling constraint where there is one."""
+        if obstacle:
+            return describe_restart_obstacle(self._written, obstacle)
         if reason and reason.denial:
             namespace, name = split_key(unrecovered.workload)
             field = locate_denial(self.state.cluster, reason.denial, (unrecovered.kind, namespace, name))
             return describe_denial(self._written, reason.denial, field)
         pod = self._pods.get((unrecovered.workload, unrecovered.pod))
         if unrecovered.cause == Cause.UNSCHEDULABLE and pod is not None and not self._pinned_by_operator(unrecovered):
-            failed_nodes = [
-                self.state.nodes[node].name for node in self.failure.nodes if self.failure.duration_s is None
-            ]
-            return explain_blockers(self._scheduler.decide(pod), failed_nodes)
+            still_down = self.failure.nodes if self.failure.duration_s is None else ()
+            return explain_blockers(self._scheduler.decide(pod), [self.state.nodes[node].name for node in still_down])
         return reason or unrecovered.why
 
     @cached_property

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Iterable
 from functools import cached_property
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import numpy as np
 
@@ -13,9 +13,7 @@ from gxsim.simulation.dependencies.outages import Outage, find_outages
 from gxsim.simulation.results.pod_reasons import PodReasons
 from gxsim.simulation.results.pods import NO_LONGER_WANTED, PodFateRow, pod_table
 from gxsim.simulation.results.unrecovered import UnrecoveredRow, unrecovered_table
-
-if TYPE_CHECKING:
-    from gxsim.analysis.base.runs.runner import SimulationStart
+lazy from gxsim.analysis.base.runs.runner import SimulationStart
 
 
 class ObservedRun:
@@ -105,11 +103,8 @@ class ObservedRun:
     def rescheduled(self) -> dict[int, PodFateRow]:
         """The ``fates`` of the stopped pods whose replacement gets another node."""
         stopped = set(self.stopped_pods)
-        return {
-            pod: fate
-            for pod, fate in self.fates.items()
-            if pod in stopped and fate.successor_node not in ("", fate.node)
-        }
+        moved = {pod: fate for pod, fate in self.fates.items() if fate.successor_node not in ("", fate.node)}
+        return {pod: fate for pod, fate in moved.items() if pod in stopped}
 
     def is_in_scope(self, pod: int) -> bool:
         """Return True if the pod is in the requested namespace."""

@@ -44,18 +44,16 @@ def report_impact(state: ClusterState, report: StatusReport) -> Impact:
 def is_foundation_outage(impact: Impact, classifier: ImpactClassifier, from_s: float) -> bool:
     """Return True if *impact* shows that a running cluster lacks its DNS or an ingress controller from *from_s* on."""
     outage = impact.outage
-    is_lasting = (
-        outage is not None and impact.effect is Effect.DOWN and outage.start_s <= from_s and outage.is_permanent
-    )
-    if not is_lasting or impact.object.kind != SERVICE or classifier.state.cluster.taken_unix_s is None:
+    if outage is None or impact.effect is not Effect.DOWN or outage.start_s > from_s or not outage.is_permanent:
+        return False
+    if impact.object.kind != SERVICE or classifier.state.cluster.taken_unix_s is None:
         return False
     return impact.vertex in classifier.proxies or DNS in classifier.graph.direct_dependents(impact.vertex)
 
 
 def find_down_workloads(sweep: FailureSweep, outages: Iterable[Outage]) -> tuple[Impact, ...]:
     """Return the baseline's permanent *outages* of workloads that have no Service and no ready pod."""
-    down = (
-        outage for outage in outages if outage.kind is OutageKind.WORKLOAD and outage.is_direct and outage.is_permanent
-    )
+    of_workloads = (outage for outage in outages if outage.kind is OutageKind.WORKLOAD)
+    down = (outage for outage in of_workloads if outage.is_direct and outage.is_permanent)
     impacts = find_impacts(outage_impacts(down, sweep.baseline), sweep.classifier, sweep.namespace)
     return tuple(replace(impact, is_preexisting=True, is_incident=True) for impact in impacts)

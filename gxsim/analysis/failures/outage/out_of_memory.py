@@ -31,9 +31,8 @@ def detect_out_of_memory(run: ObservedRun) -> Iterator[Impact]:
     """Yield an impact for each workload and node on which its pods are OOMKilled or evicted for memory."""
     for killed in out_of_memory_table(run).records():
         kills = MemoryKills(killed.node, killed.killed, killed.evicted)
-        yield Impact(
-            object_ref(killed.workload), Effect.OUT_OF_MEMORY, payload=kills, extra_details=structs.asdict(killed)
-        )
+        subject = object_ref(killed.workload)
+        yield Impact(subject, Effect.OUT_OF_MEMORY, payload=kills, extra_details=structs.asdict(killed))
 
 
 def find_memory_kills(run: ObservedRun) -> dict[tuple[str, str], list[Event]]:

@@ -192,13 +192,9 @@ class OutageReasons:
             return None
         workloads = {identify_workload(self.state, pod) for pod in members}
         names = {self.state.pod_names[pod] for pod in members}
-        rows = [
-            unrecovered
-            for unrecovered in self.failure.unrecovered_after(after_s)
-            if (unrecovered.kind, unrecovered.workload) in workloads
-        ]
-        rows = [unrecovered for unrecovered in rows if unrecovered.pod in names or not unrecovered.pod] or rows
-        if recovered_s is not None and all(unrecovered.cause == "starting" for unrecovered in rows):
+        rows = [row for row in self.failure.unrecovered_after(after_s) if (row.kind, row.workload) in workloads]
+        rows = [row for row in rows if row.pod in names or not row.pod] or rows
+        if recovered_s is not None and all(row.cause == "starting" for row in rows):
             return None  # ``_slow_restart`` reports this
         summary = summarise_unready_pods(rows)
         return summary.wrap(ReasonCode.STILL_DOWN_AFTER_REPAIR, after_s=after_s) if summary else None
@@ -255,9 +251,8 @@ class OutageReasons:
             members = np.flatnonzero(periods.pods[periods.period(np.array(row.none_from_s))]).tolist()
         if row.none_from_s > self.failure.lost_s + IMMEDIATE_S and not self._are_reclaimed(members):
             return self._explain_delayed_outage(members, row.none_from_s)
-        pods = [pod for pod in members if self.failure.ready[pod]] or [
-            pod for pod in members if self.failure.unready[pod]
-        ]
+        ready = [pod for pod in members if self.failure.ready[pod]]
+        pods = ready or [pod for pod in members if self.failure.unready[pod]]
         if not pods:
             return Reason(ReasonCode.LAST_POD_NOT_READY)
         if self.failure.failed_pods.issuperset(pods):
@@ -337,11 +332,8 @@ class OutageReasons:
         """
         state, min_delay_s = self.state, MIN_DELAY_SHARE * downtime_s
         fates = {pod: self.failure.fates[pod] for pod in pods if pod in self.failure.fates}
-        serving_s = {
-            pod: fate.serving_s
-            for pod, fate in fates.items()
-            if fate.created_s is not None and fate.serving_s is not None
-        }
+        replaced = {pod: fate for pod, fate in fates.items() if fate.created_s is not None}
+        serving_s = {pod: fate.serving_s for pod, fate in replaced.items() if fate.serving_s is not None}
         if not serving_s:
             return
         pod = min(serving_s, key=serving_s.__getitem__)
@@ -359,12 +351,10 @@ class OutageReasons:
         is_created_late = fate.evicted_s is not None and fate.created_s - fate.evicted_s > min_delay_s
         if is_created_late and (denial := self.failure.pod_reasons.denial(int(pod_top_owners(state)[pod]))):
             yield explain_denial(denial)
-        waited_s = fate.bound_s - fate.created_s
+        waited_s, events = fate.bound_s - fate.created_s, self.failure.pod_reasons.last_events
         if waited_s > min_delay_s and fate.successor_node not in self.failure.start.state.node_index:
             yield Reason(ReasonCode.WAITS_FOR_NEW_NODE, details={"pending_s": waited_s})
-        elif (
-            waited_s > min_delay_s and ("Pod", replacement, "FailedScheduling") in self.failure.pod_reasons.last_events
-        ):
+        elif waited_s > min_delay_s and ("Pod", replacement, "FailedScheduling") in events:
             yield Reason(ReasonCode.PENDING_FOR_A_TIME, details={"pending_s": waited_s})
             if new_node_hint := explain_node_autoscaling(state, pod):
                 yield new_node_hint
@@ -421,9 +411,9 @@ class OutageReasons:
         """State that Fargate starts a node, and when the first replacement pod is created."""
         first_s = self._find_first_creation_s(pods)
         reason = Reason(ReasonCode.FARGATE_STARTS_NODE)
-        return (
-            reason if first_s is None else reason.wrap(ReasonCode.CREATED_AFTER, after_s=first_s - self.failure.lost_s)
-        )
+        if first_s is None:
+            return reason
+        return reason.wrap(ReasonCode.CREATED_AFTER, after_s=first_s - self.failure.lost_s)
 
     def _explain_unschedulable(self, pods: Sequence[int]) -> Reason:
         """Explain why the scheduler finds no node for the replacements of *pods*."""
@@ -495,15 +485,12 @@ class OutageReasons:
                 code = ReasonCode.VOLUMES_ASSUMED_AFFECTED if is_assumed else ReasonCode.VOLUMES_AFFECTED
                 is_pooled = cause is Cause.VOLUME_ZONE and self.state.cluster.node_pools
                 refusal = self._explain_no_new_node(pods) if is_pooled else None
-                return Reason(
-                    code, details={"count": count, "place": location, "is_zonal": cause is Cause.VOLUME_ZONE}
-                ).also(refusal)
+                details = {"count": count, "place": location, "is_zonal": cause is Cause.VOLUME_ZONE}
+                return Reason(code, details=details).also(refusal)
             case Cause.UNSCHEDULABLE:
-                return (
-                    self._explain_fargate(pods)
-                    if self.failure.is_waiting_for_own_nodes(pods)
-                    else self._explain_unschedulable(pods)
-                )
+                if self.failure.is_waiting_for_own_nodes(pods):
+                    return self._explain_fargate(pods)
+                return self._explain_unschedulable(pods)
             case Cause.QUOTA | Cause.ADMISSION | Cause.WEBHOOK | Cause.OPERATOR if (
                 denial := self.failure.replacement_denial(pods)
             ):

@@ -1,7 +1,7 @@
 """Index the outages that the evaluator found in a run by Service, workload or quorum, with the pods behind each."""
 
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property
 from math import inf
@@ -23,9 +23,10 @@ from gxsim.model.spec.fault import Fault, FaultEffect
 from gxsim.simulation.dependencies import graph
 from gxsim.simulation.dependencies.endpoints import ServiceSeries, ready_series, series_since
 from gxsim.simulation.dependencies.graph import SERVICE, Vertex, group_vertex
-from gxsim.simulation.dependencies.health import Health, HealthInterval
+from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import Outage, evaluated_groups
 from gxsim.simulation.results.health import count_dependents
+from gxsim.util.grouping import group_by
 
 WORKLOAD, QUORUM, CONTROL_PLANE = "workload", "majority", "control plane"
 
@@ -54,12 +55,10 @@ class RunSubjects:
         workloads = workloads_without_service(self.state)
         self.pods = {OutageSubject(SERVICE, name): pods for name, pods in services.items()}
         self.pods |= {OutageSubject(WORKLOAD, name): pods for name, pods in workloads.items()}
-        self.series = {
-            OutageSubject(SERVICE, series.name): series for series in health.services if series.name in services
-        }
-        self.series |= {
-            OutageSubject(WORKLOAD, series.name): series for series in ready_series(self.timeline, workloads)
-        }
+        long_running = (series for series in health.services if series.name in services)
+        self.series = {OutageSubject(SERVICE, series.name): series for series in long_running}
+        for series in ready_series(self.timeline, workloads):
+            self.series[OutageSubject(WORKLOAD, series.name)] = series
         for name, votes in evaluated_groups(health):
             has_quorum = (votes.up >= votes.quorum).astype(np.int64)
             subject = OutageSubject(QUORUM, name)
@@ -103,11 +102,7 @@ class RunSubjects:
 
     def downtime_after_s(self, subject: OutageSubject, from_s: float) -> float:
         """Return the downtime of *subject* after *from_s*; inf if it never recovers."""
-        outage = self.by_subject.get(subject)
-        return self._sum_downtime_s(outage.intervals if outage else (), from_s)
-
-    def _sum_downtime_s(self, intervals: Iterable[HealthInterval], from_s: float) -> float:
-        """Sum the parts of *intervals* after *from_s*; inf if the last one reaches the end of the run."""
+        intervals = self.by_subject[subject].intervals if subject in self.by_subject else ()
         remaining = [interval for interval in intervals if interval.to_s > from_s]
         if remaining and remaining[-1].to_s >= self.timeline.horizon_s:
             return inf
@@ -120,10 +115,8 @@ class RunSubjects:
     def is_desired(self, subject: OutageSubject) -> bool:
         """Return False if all workloads of *subject* are deleted or scaled to 0 by the end of the run."""
         rows = {pod_top_owner(self.state, pod) for pod in self.pods[subject]}
-        owners = [self.state.owners[row] for row in rows - {NO_OWNER}]
-        return NO_OWNER in rows or any(
-            not owner.deleted and (owner.replicas or owner.kind == "DaemonSet") for owner in owners
-        )
+        existing = (self.state.owners[row] for row in rows - {NO_OWNER} if not self.state.owners[row].deleted)
+        return NO_OWNER in rows or any(owner.replicas or owner.kind == "DaemonSet" for owner in existing)
 
     def workloads(self, subject: OutageSubject) -> list[tuple[str, str, str]]:
         """Return the (kind, namespace, name) of each workload that owns pods of *subject*."""
@@ -145,10 +138,8 @@ class RunSubjects:
         if subject in self.by_subject and not self.by_subject[subject].is_direct:
             return any(quorum in self.by_subject for quorum in quorums)
         workloads = {pod_top_owner(self.state, pod) for pod in subject_pods}
-        groups = (self.pods[quorum] for quorum in quorums)
-        return any(
-            subject_pods < set(pods) and workloads < {pod_top_owner(self.state, pod) for pod in pods} for pods in groups
-        )
+        larger = (self.pods[quorum] for quorum in quorums if subject_pods < set(self.pods[quorum]))
+        return any(workloads < {pod_top_owner(self.state, pod) for pod in pods} for pods in larger)
 
     @cached_property
     def _quorums_by_pod(self) -> dict[int, list[OutageSubject]]:
@@ -230,7 +221,5 @@ class RunSubjects:
         exists, terminating, serving = (
             self.timeline.at(name, before_s) > 0 for name in ("pod_exists", "pod_terminating", "pod_serving")
         )
-        pods: dict[tuple[str, str, str], list[int]] = {}
-        for pod in np.flatnonzero((owners != NO_OWNER) & exists & ~terminating & ~serving).tolist():
-            pods.setdefault(self.state.owners[owners[pod]].workload.full_key, []).append(pod)
-        return pods
+        unready = np.flatnonzero((owners != NO_OWNER) & exists & ~terminating & ~serving).tolist()
+        return group_by(unready, lambda pod: self.state.owners[owners[pod]].workload.full_key)

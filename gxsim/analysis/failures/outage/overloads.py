@@ -91,6 +91,5 @@ def with_process_gap(summary: InputSummary, impacts: Iterable[Impact]) -> InputS
 def _covers(other: Overload, overload: Overload) -> bool:
     """Return True if *other* is an overload of the same workload that is about as bad as *overload*, or worse."""
     is_as_long = overload.duration_s <= other.duration_s + HARMLESS_S
-    return (
-        other.workload == overload.workload and is_as_long and overload.peak_saturation <= WORSE * other.peak_saturation
-    )
+    is_as_saturated = overload.peak_saturation <= WORSE * other.peak_saturation
+    return other.workload == overload.workload and is_as_long and is_as_saturated

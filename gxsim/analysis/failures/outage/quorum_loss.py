@@ -95,9 +95,8 @@ def detect_quorum_damage(run: ObservedRun) -> Iterator[Impact]:
 def find_lost_voters(run: ObservedRun) -> Table[LostVoterRow]:
     """Tabulate the members that restart without their Raft log in *run* but not in its baseline."""
     state, rows = run.state, dict[tuple[str, str], LostVoterRow]()
-    messages = {
-        (event.related, event.name): event.message for event in run.timeline.events if event.reason == VOTER_LOST
-    }
+    events = (event for event in run.timeline.events if event.reason == VOTER_LOST)
+    messages = {(event.related, event.name): event.message for event in events}
     for group in run.health.intrinsic.groups.values():
         for pod, from_s in voter_logs(state, group).lost_s.items():
             key = state.pod_key(pod)
@@ -160,16 +159,11 @@ def find_workloads_with_hung_volumes(state: ClusterState, lost_quorums: Table[Lo
     Their I/O hangs in reality, but the simulation still counts them as ready.
     """
     without_quorum = {quorum.workload for quorum in lost_quorums.records()}
-    hung_pvcs = find_backed_pvcs(
-        state,
-        (store for store in (find_quorum_stores(state) if without_quorum else ()) if store.name in without_quorum),
-    )
-    names = set()
-    for pod in np.flatnonzero(state.pod_active).tolist() if hung_pvcs else ():
-        template = state.template_of(pod)
-        if any(key in hung_pvcs for key in template.persistent_claim_keys):
-            names.add(pod_workload_key(state, pod))
-    return sorted(names)
+    stores = find_quorum_stores(state) if without_quorum else ()
+    hung_pvcs = find_backed_pvcs(state, (store for store in stores if store.name in without_quorum))
+    pods = np.flatnonzero(state.pod_active).tolist() if hung_pvcs else ()
+    hanging = (pod for pod in pods if any(key in hung_pvcs for key in state.template_of(pod).persistent_claim_keys))
+    return sorted({pod_workload_key(state, pod) for pod in hanging})
 
 
 def find_stores_without_quorum(state: ClusterState, impacts: Iterable[Impact]) -> list[ResolvedStore]:

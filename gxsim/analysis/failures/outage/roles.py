@@ -49,9 +49,8 @@ def explain_failover(timeline: Timeline, service: Service, from_s: float) -> Rea
 
 def explain_switchovers(start: ClusterState, end: ClusterState, services: Collection[str]) -> dict[str, Reason]:
     """Explain the downtime of those of *services* that a drain from *start* to *end* interrupts by moving a role."""
-    moved = [
-        service for service in end.cluster.services if service.key in services and role_change_times_s(end, service)
-    ]
+    named = (service for service in end.cluster.services if service.key in services)
+    moved = [service for service in named if role_change_times_s(end, service)]
     leading = leader_services(start) if moved else {}
     return {
         service.key: Reason(ReasonCode.SWITCHES_OVER if service.key in leading else ReasonCode.NO_STANDBY_LEFT)
@@ -92,14 +91,12 @@ def role_keys(state: ClusterState, selector: LabelSelector, pods: Iterable[int])
 
     Labels that identify a single pod, as per-broker Services use them, are not roles.
     """
-    roles = set[str]()
+    roles, selected = set[str](), {requirement.key for requirement in selector.requirements}
     for pod in pods:
         owner, name = int(state.pod_owner[pod]), f"-{state.pod_names[pod]}"
         if owner != NO_OWNER:
             labels = state.template_of(pod).labels
-            keys = {requirement.key for requirement in selector.requirements} & run_time_labels(
-                state.owners[owner], labels
-            ).keys()
+            keys = selected & run_time_labels(state.owners[owner], labels).keys()
             roles |= {key for key in keys if not name.endswith(f"-{labels[key]}")}
     return roles
 
@@ -116,13 +113,9 @@ def role_candidates(
     roles = role_keys(state, selector, pods)
     if not roles:
         return np.zeros(len(holders), bool)
-    without_role = LabelSelector(
-        tuple(requirement for requirement in selector.requirements if requirement.key not in roles)
-    )
-    matches = np.array([without_role.matches(template.labels) for template in state.templates], bool)[
-        state.pod_template
-    ]
-    return others & matches & _same_controller_mask(state, pods)
+    without_role = LabelSelector(tuple(wanted for wanted in selector.requirements if wanted.key not in roles))
+    matches = np.array([without_role.matches(template.labels) for template in state.templates], bool)
+    return others & matches[state.pod_template] & _same_controller_mask(state, pods)
 
 
 def _same_controller_mask(state: ClusterState, pods: Iterable[int]) -> NDArray[np.bool_]:

@@ -94,7 +94,7 @@ class FailureRuns:
         work = sum(estimate(failure) for failure in self.failures if not failure.pods and failure not in screened)
         if not budget.can_afford(work):
             return False
-        undecided = (failure for index, failure in enumerate(self.failures) if index not in self._shortcut_impacts)
+        undecided = (failure for failure in self.failures if failure not in self._shortcut_impacts)
         return budget.can_afford(work + sum(estimate(failure) for failure in undecided if failure.pods))
 
     def build_cache(self, impacts: Sequence[ServiceImpact] = ()) -> ImpactCache:
@@ -102,12 +102,9 @@ class FailureRuns:
         state, states, workloads = self.start.settled, self.baseline.states, self.baseline.intrinsic.pod_workloads
         nodes = {row: node.name for row, node in enumerate(state.nodes)}
         pods = np.flatnonzero(state.pod_active).tolist()
+        by_failure = zip(self.failures, impacts, strict=False)
         return ImpactCache(
-            {
-                self._cache_key(failure): impact
-                for failure, impact in zip(self.failures, impacts, strict=False)
-                if failure.pods
-            },
+            {self._cache_key(failure): impact for failure, impact in by_failure if failure.pods},
             frozenset((workloads[pod], state.pod_key(pod), nodes.get(state.pod_node[pod], "")) for pod in pods),
             {vertex: _worst_status(states.overall(vertex), self.begin_s) for vertex in self.baseline.graph.vertices},
         )
@@ -115,9 +112,8 @@ class FailureRuns:
     def _cache_key(self, failure: Failure) -> tuple[str, str]:
         return failure.title, self.start.settled.pod_key(failure.pods[0])
 
-    def _reuse_cached(self, indices: Iterable[int]) -> Iterator[tuple[int, ServiceImpact]]:
-        """Yield the index and cached impact of each pod failure in *indices* that the change to the cluster cannot
-        affect.
+    def _reuse_cached(self, failures: Iterable[Failure]) -> Iterator[tuple[Failure, ServiceImpact]]:
+        """Yield each of the pod *failures* that the change to the cluster cannot affect, with its cached impact.
 
         That is so if neither the failed pods nor anything that depends on them belongs to a changed workload.
         """
@@ -127,23 +123,15 @@ class FailureRuns:
         if any(self.before.baseline.get(vertex, state) != state for vertex, state in current.baseline.items()):
             return
         workloads = {workload for workload, _, _ in current.pods ^ self.before.pods}
-        changed = {
-            vertex
-            for vertices in self._vertices_by_pod.values()
-            if not workloads.isdisjoint(vertices)
-            for vertex in vertices
-        }
-        for index in indices:
-            failure = self.failures[index]
+        changed = {*vertices for vertices in self._vertices_by_pod.values() if not workloads.isdisjoint(vertices)}
+        for failure in failures:
             reached = graph.with_dependents(vertex for pod in failure.pods for vertex in self._vertices_by_pod[pod])
             if changed.isdisjoint(reached) and self._cache_key(failure) in self.before.impacts:
-                yield index, self.before.impacts[self._cache_key(failure)]
+                yield failure, self.before.impacts[self._cache_key(failure)]
 
     def evaluate(self) -> list[ServiceImpact]:
         """Return, for each of ``failures`` in order, the working Services that it takes down or puts at risk."""
-        results = {
-            self.failures[index]: impact for index, impact in self._shortcut_impacts.items()
-        } | self._decide_nodes()
+        results = self._shortcut_impacts | self._decide_nodes()
         remaining = [failure for failure in self.failures if failure not in results]
         simulated = self.sweep.map(partial(simulate_impact, services=self.working), remaining)
         with step(SIMULATE, "standard failures") as progress:
@@ -164,9 +152,8 @@ class FailureRuns:
                 continue
             if failure.kind in (FailureKind.NODE, FailureKind.ZONE) and self.sweep.screen.is_exact(failure.nodes):
                 down = self.sweep.screen.impact(failure.nodes).down
-                results[failure] = ServiceImpact(
-                    self.working & {vertex.key for vertex in down if vertex.kind == SERVICE}
-                )
+                services = {vertex.key for vertex in down if vertex.kind == SERVICE}
+                results[failure] = ServiceImpact(self.working & services)
         return results
 
     def dependent_services(self, pods: Iterable[int]) -> Services:
@@ -175,9 +162,8 @@ class FailureRuns:
 
     def _services_depending_on(self, vertices: Iterable[Vertex]) -> Services:
         """Return the Services among *vertices* and their dependents."""
-        return frozenset(
-            vertex.key for vertex in self.baseline.graph.with_dependents(vertices) if vertex.kind == SERVICE
-        )
+        reached = self.baseline.graph.with_dependents(vertices)
+        return frozenset(vertex.key for vertex in reached if vertex.kind == SERVICE)
 
     @cached_property
     def _vertices_by_pod(self) -> Mapping[int, list[Vertex]]:
@@ -198,42 +184,36 @@ class FailureRuns:
         np.maximum.at(pod_changes_s, baseline.intrinsic.serving_changes[1], baseline.intrinsic.serving_changes[0])
         last_s = {name: float(baseline.states.overall(service_vertex(name)).times_s[-1]) for name in self.working}
         for pod in np.flatnonzero(pod_changes_s).tolist():
-            last_s |= {
-                name: max(last_s[name], float(pod_changes_s[pod]))
-                for name in self.dependent_services([pod]) & self.working
-            }
+            for name in self.dependent_services([pod]) & self.working:
+                last_s[name] = max(last_s[name], float(pod_changes_s[pod]))
         return last_s
 
     @cached_property
-    def _shortcut_impacts(self) -> dict[int, ServiceImpact]:
-        """The impact of each failure that needs no full run of its own, by its index in ``failures``.
+    def _shortcut_impacts(self) -> dict[Failure, ServiceImpact]:
+        """The impact of each failure that needs no full run of its own.
 
         It affects no working Service, is cached, or is decided by a short run that it shares with unrelated pod
         failures.
         """
         if not self.working:
-            return dict.fromkeys(range(len(self.failures)), ServiceImpact())
+            return dict.fromkeys(self.failures, ServiceImpact())
         changing = {name for name, time_s in self._last_change_s.items() if time_s >= self.begin_s}
-        reaches = {
-            index: self.dependent_services(failure.pods) for index, failure in enumerate(self.failures) if failure.pods
-        }
+        reaches = {failure: self.dependent_services(failure.pods) for failure in self.failures if failure.pods}
         if changing:  # their new pods may need a webhook, which the graph does not show
             webhooks_of = self.start.state.cluster.webhooks_calling
-            reaches = {index: reach for index, reach in reaches.items() if not any(webhooks_of(sorted(reach)))}
-        reaches = {index: reach & self.working for index, reach in reaches.items()}
-        impacts = {index: ServiceImpact() for index, reach in reaches.items() if not reach}
-        impacts.update(self._reuse_cached(index for index, reach in reaches.items() if changing.isdisjoint(reach)))
-        runs = _batch_disjoint({index: reach for index, reach in reaches.items() if index not in impacts})
+            reaches = {failure: reach for failure, reach in reaches.items() if not any(webhooks_of(sorted(reach)))}
+        reaches = {failure: reach & self.working for failure, reach in reaches.items()}
+        impacts = {failure: ServiceImpact() for failure, reach in reaches.items() if not reach}
+        impacts.update(self._reuse_cached(failure for failure, reach in reaches.items() if changing.isdisjoint(reach)))
+        runs = _batch_disjoint({failure: reach for failure, reach in reaches.items() if failure not in impacts})
         with step(SIMULATE, "pod failures") as progress:
-            for done, (indices, services) in enumerate(runs):
+            for done, (failures, services) in enumerate(runs):
                 progress.advance(done, len(runs))
-                impact, undecided = self._simulate_shared_run([self.failures[index] for index in indices], services)
+                impact, undecided = self._simulate_shared_run(failures, services)
                 undecided = (undecided | changing) - impact.down
-                impacts |= {
-                    index: impact.restrict_to(reaches[index])
-                    for index in indices
-                    if undecided.isdisjoint(reaches[index])
-                }
+                for failure in failures:
+                    if undecided.isdisjoint(reaches[failure]):
+                        impacts[failure] = impact.restrict_to(reaches[failure])
         return impacts
 
     def _simulate_shared_run(self, failures: Sequence[Failure], services: set[str]) -> tuple[ServiceImpact, Services]:
@@ -286,9 +266,9 @@ def _find_delayed_failures(health: Health, from_s: float) -> Iterator[Vertex]:
             if is_cut or _worst_status(states.overall(dependency.target), from_s) >= MAY_FAIL:
                 yield dependency.source
     if has_slow_links(health.model):
-        yield from (
-            group for group in health.intrinsic.groups if _worst_status(health.intrinsic(group), from_s) != WORKS
-        )
+        for group in health.intrinsic.groups:
+            if _worst_status(health.intrinsic(group), from_s) != WORKS:
+                yield group
 
 
 def _merge_pod_failures(failures: Iterable[Failure]) -> list[Failure]:
@@ -299,21 +279,18 @@ def _merge_pod_failures(failures: Iterable[Failure]) -> list[Failure]:
     return [Failure(kind, "", pods=tuple(pods)) for kind, pods in pods_by_kind.items()]
 
 
-def _batch_disjoint(reaches: Mapping[int, Services]) -> list[tuple[list[int], set[str]]]:
+def _batch_disjoint(reaches: Mapping[Failure, Services]) -> list[tuple[list[Failure], set[str]]]:
     """Group failures into batches that can share a run, because no two in a batch can affect the same Service.
 
-    *reaches* maps each failure's index to the Services that it can affect; failures with none are dropped. Return the
-    indices and the Services of each batch.
+    *reaches* maps each failure to the Services that it can affect. Return the failures and the Services of each batch.
     """
-    batches = list[tuple[list[int], set[str]]]()
-    for index, services in reaches.items():
-        if not services:
-            continue
-        for indices, covered in batches:
+    batches = list[tuple[list[Failure], set[str]]]()
+    for failure, services in reaches.items():
+        for failures, covered in batches:
             if covered.isdisjoint(services):
-                indices.append(index)
+                failures.append(failure)
                 covered.update(services)
                 break
         else:
-            batches.append(([index], set(services)))
+            batches.append(([failure], set(services)))
     return batches

@@ -3,7 +3,7 @@
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
-from functools import cached_property
+from functools import cached_property, partial
 from typing import NamedTuple
 
 import numpy as np
@@ -220,19 +220,14 @@ class SimulatedFailure(ObservedRun):
 
     def replacement_denial(self, pods: Sequence[int]) -> Denial | None:
         """Return why admission rejects the replacements of *pods* while the failure lasts, or None if it does not."""
-        causes, owners = (
-            PodReasons(self.run_until_repair.timeline),
-            dict.fromkeys(pod_top_owners(self.state)[list(pods)].tolist()),
-        )
+        causes = PodReasons(self.run_until_repair.timeline)
+        owners = dict.fromkeys(pod_top_owners(self.state)[list(pods)].tolist())
         return next((denial for owner in owners if (denial := causes.denial(owner))), None)
 
     def is_waiting_for_own_nodes(self, pods: Sequence[int]) -> bool:
         """Return True if the replacements of *pods* only wait for their per-pod nodes to start, as on Fargate."""
-        causes = {
-            missing.cause
-            for pod in pods
-            if (missing := self.not_replaced_by_workload.get(identify_workload(self.state, pod)))
-        }
+        reasons = (self.not_replaced_by_workload.get(identify_workload(self.state, pod)) for pod in pods)
+        causes = {missing.cause for missing in reasons if missing}
         return causes == {Cause.UNSCHEDULABLE} and all(is_fargate_pod(self.state, pod) for pod in pods)
 
     @cached_property
@@ -245,9 +240,8 @@ class SimulatedFailure(ObservedRun):
     def why_not_replaced(self, pod: int) -> NotReplaced | None:
         """Return what keeps the pod or its replacement from running just before the repair, or None."""
         workload = identify_workload(self.state, pod)
-        return self.not_replaced_by_pod.get((workload, self.state.pod_names[pod])) or self.not_replaced_by_workload.get(
-            workload
-        )
+        of_pod = self.not_replaced_by_pod.get((workload, self.state.pod_names[pod]))
+        return of_pod or self.not_replaced_by_workload.get(workload)
 
     @cached_property
     def not_replaced_by_workload(self) -> dict[KindAndKey, NotReplaced]:
@@ -268,10 +262,8 @@ class SimulatedFailure(ObservedRun):
         """The reason why each formerly ready pod with a stable name is not replaced, by (workload, pod name)."""
         pods = self._find_ready_pods([row.pod for row in self._unrecovered_at_repair])
         ready = {(identify_workload(self.state, pod), self.state.pod_names[pod]) for pod in pods}
-        reasons = {
-            ((row.kind, row.workload), row.pod): NotReplaced(row.cause, row.why) for row in self._unrecovered_at_repair
-        }
-        return {key: missing for key, missing in reasons.items() if key in ready}
+        rows = {((row.kind, row.workload), row.pod): row for row in self._unrecovered_at_repair}
+        return {key: NotReplaced(row.cause, row.why) for key, row in rows.items() if key in ready}
 
     @cached_property
     def _unrecovered_at_repair(self) -> list[UnrecoveredRow]:
@@ -323,18 +315,8 @@ def build_target_faults(
         selector = FaultSelector(failure_domains=domains)
         faults.append(replace(node_stop_fault((), lost_s, duration_s), name="loss/domains", selector=selector))
     if pods:
-        selector = FaultSelector(pods=pods)
-        faults.append(
-            Fault(
-                name="loss/pods",
-                kind="PodChaos",
-                action="pod-failure",
-                selector=selector,
-                parameters={"successors": True},
-                at_s=lost_s,
-                duration_s=duration_s,
-            )
-        )
+        failure = partial(Fault, kind="PodChaos", action="pod-failure", at_s=lost_s, duration_s=duration_s)
+        faults.append(failure(name="loss/pods", selector=FaultSelector(pods=pods), parameters={"successors": True}))
     return tuple(faults)
 
 

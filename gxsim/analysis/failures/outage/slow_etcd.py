@@ -41,7 +41,5 @@ def _find_longest_delay_s(health: Health, group: Vertex, faults: Sequence[Degrad
     """Return the longest delay that one of *faults* adds to the disk writes of a member of *group*."""
     pods = set(health.intrinsic.pods(group))
     nodes = {node for voters in follow_voters(health, group.key) for node in voters.node.tolist()}
-    on_members = (
-        fault for fault in faults if nodes.intersection(fault.near.nodes) or pods.intersection(fault.near.pods)
-    )
-    return max((float(fault.amount) for fault in on_members), default=0.0)
+    delays_s = (float(fault.amount) for fault in faults if nodes & set(fault.near.nodes) or pods & set(fault.near.pods))
+    return max(delays_s, default=0.0)

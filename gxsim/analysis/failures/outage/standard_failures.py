@@ -12,6 +12,7 @@ from gxsim.model.k8s.names import is_in_namespace
 from gxsim.model.spec.fault import Fault
 from gxsim.simulation.dependencies.workloads import BATCH_KINDS
 from gxsim.simulation.engine.components import COMPONENTS, REGISTRY
+from gxsim.util.grouping import group_by
 
 WARM_UP_S = 600.0  # for pods to become Ready, and for alert rules to fill their ranges
 DURATION_S = 3600.0
@@ -23,17 +24,13 @@ COMPONENT_FAILURES = tuple(Failure(FailureKind.COMPONENT, name) for name in COMP
 def standard_failures(state: ClusterState, namespace: str = "") -> list[Failure]:
     """List the standard failures. A *namespace* limits them to its workloads and the nodes and zones they run in."""
     running = np.flatnonzero(state.pod_active & state.pod_running & ~state.pod_static).tolist()
-    pods = [
-        pod
-        for pod in running
-        if is_in_namespace(state.pod_key(pod), namespace) and pod_workload_kind(state, pod) not in BATCH_KINDS
-    ]
+    in_scope = (pod for pod in running if is_in_namespace(state.pod_key(pod), namespace))
+    pods = [pod for pod in in_scope if pod_workload_kind(state, pod) not in BATCH_KINDS]
     nodes = set(np.flatnonzero(state.node_down == 0).tolist())
     if namespace:
         nodes &= set(state.pod_node[pods].tolist())
-    infrastructure = [
-        failure for failure in (*node_failures(state), *zone_failures(state)) if nodes & set(failure.nodes)
-    ]
+    domains = (*node_failures(state), *zone_failures(state))
+    infrastructure = [failure for failure in domains if not nodes.isdisjoint(failure.nodes)]
     return [*infrastructure, *COMPONENT_FAILURES, *_workload_failures(state, pods)]
 
 
@@ -47,9 +44,7 @@ def _workload_failures(state: ClusterState, pods: list[int]) -> Iterator[Failure
 
     One crashing replica represents the whole workload, except in a StatefulSet, whose pods have identities.
     """
-    by_workload = dict[tuple[str, str], list[int]]()
-    for pod in pods:
-        by_workload.setdefault((pod_workload_key(state, pod), pod_workload_kind(state, pod)), []).append(pod)
+    by_workload = group_by(pods, lambda pod: (pod_workload_key(state, pod), pod_workload_kind(state, pod)))
     for (name, kind), replicas in sorted(by_workload.items()):
         if kind == "StatefulSet":
             yield from (Failure(FailureKind.CRASH_LOOP, state.pod_key(pod), pods=(pod,)) for pod in replicas)

@@ -2,6 +2,7 @@
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 
 import numpy as np
 
@@ -35,9 +36,8 @@ def find_unprobed_starts(health: Health, from_s: float) -> list[Impact]:
             share = min(1.0, _count_most_starting(started_s[pods].tolist()) / series.answering_at_start)
             if share < 1 and endpoints.picks_member(service):
                 continue
-            direct[service] = Impact(
-                ObjectRef(*service), Effect.STARTS_UNPROBED, "", UnprobedPods(share), downtime_s=0.0
-            )
+            payload = UnprobedPods(share)
+            direct[service] = Impact(ObjectRef(*service), Effect.STARTS_UNPROBED, payload=payload, downtime_s=0.0)
     return [*direct.values(), *_caller_impacts(graph, direct)]
 
 
@@ -76,6 +76,4 @@ def _caller_impacts(graph: Graph, direct: dict[Vertex, Impact]) -> Iterator[Impa
         for caller in reachable([impact.vertex], list_callers):
             if caller.kind == SERVICE and caller not in seen:
                 seen.add(caller)
-                yield Impact(
-                    ObjectRef(*caller), impact.effect, "", impact.payload, downtime_s=0.0, dependency=impact.object
-                )
+                yield replace(impact, object=ObjectRef(*caller), dependency=impact.object)

@@ -28,10 +28,9 @@ REFUSED_BY_WEBHOOKS = TableSchema.of(WebhookRejectionRow, "refused_by_webhooks",
 
 def webhook_rejections_table(failure: SimulatedFailure) -> Table[WebhookRejectionRow]:
     """Tabulate each webhook and workload whose pods it rejects once the failure has begun."""
-    rows = (
-        row for row in _rejection_rows(failure) if row.runs_webhook or is_in_namespace(row.workload, failure.namespace)
-    )
-    return REFUSED_BY_WEBHOOKS.build(sorted(rows, key=lambda row: (row.webhook, row.workload)))
+    rows = sorted(_rejection_rows(failure), key=lambda row: (row.webhook, row.workload))
+    in_scope = (row for row in rows if row.runs_webhook or is_in_namespace(row.workload, failure.namespace))
+    return REFUSED_BY_WEBHOOKS.build(in_scope)
 
 
 def _rejection_rows(failure: SimulatedFailure) -> Iterator[WebhookRejectionRow]:

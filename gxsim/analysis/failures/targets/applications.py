@@ -19,6 +19,7 @@ from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.cluster import Workload
 from gxsim.simulation.dependencies.graph import CHANNEL, CONTROL_PLANE, DNS, ENTRY, GROUP, PATH, SERVICE, Vertex
 from gxsim.simulation.dependencies.workloads import BATCH_KINDS
+from gxsim.util.grouping import group_by
 
 CONTROL_PLANE_PODS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
 
@@ -106,10 +107,7 @@ class Applications:
     @cached_property
     def parts(self) -> dict[Application, list[ObjectRef]]:
         """The ``objects`` of each application."""
-        parts: dict[Application, list[ObjectRef]] = {}
-        for ref in self.objects:
-            parts.setdefault(self.of(ref), []).append(ref)
-        return parts
+        return dict(group_by(self.objects, self.of))
 
     @cached_property
     def all(self) -> list[Application]:
@@ -211,12 +209,9 @@ class Applications:
             name = self._names.of_unseen(ref, is_release=unseen.reason is GapReason.UNRENDERED)
             return Application(ApplicationKind.APP, unseen.namespace or ref.namespace, name)
         if ref.kind == "Pod" and (component := self._static_pods.get(str(ref))):
-            is_control_plane = component.startswith(CONTROL_PLANE_PODS)
-            return (
-                CONTROL_PLANE_APPLICATION
-                if is_control_plane
-                else Application(ApplicationKind.APP, ref.namespace, component)
-            )
+            if component.startswith(CONTROL_PLANE_PODS):
+                return CONTROL_PLANE_APPLICATION
+            return Application(ApplicationKind.APP, ref.namespace, component)
         host, _, path = ref.name.partition("/")
         if routes := self._classifier.routes_by_host.get(replace(ref, name=host)):
             route = min(routes, key=lambda route: (route.path != f"/{path}", route.path, route.backend))

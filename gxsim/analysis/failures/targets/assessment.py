@@ -1,7 +1,7 @@
 """Judge many failures, and summarise them per application."""
 
 import math
-from collections import Counter, defaultdict
+from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from functools import cached_property, partial
@@ -43,6 +43,7 @@ from gxsim.model.base.table import AnyTable, Row, TableSchema
 from gxsim.model.spec.suite import Disruption
 from gxsim.simulation.dependencies.graph import SERVICE
 from gxsim.simulation.reasons import Reason, ReasonCode
+from gxsim.util.grouping import group_by
 
 
 class ApplicationOutcomeRow(Row, frozen=True):
@@ -193,10 +194,7 @@ class Assessment:
     @cached_property
     def lucky_applications(self) -> dict[Application, list[Luck]]:
         """The ``lucky`` outages by the application whose pods they concern, longest first."""
-        by_application: dict[Application, list[Luck]] = {}
-        for luck in self.lucky:
-            by_application.setdefault(self.judge.applications.of(luck.workload), []).append(luck)
-        return by_application
+        return dict(group_by(self.lucky, lambda luck: self.judge.applications.of(luck.workload)))
 
     def find_luck(self, application: Application, kind: Disruption | None) -> Luck | None:
         """Return the longest outage that *application* escapes only by luck in failures of a *kind*."""
@@ -290,9 +288,7 @@ class Assessment:
         named = [(item, failure.name) for failure in self.failures for item in failure.judgements if _is_harm(item)]
         named.sort(key=lambda pair: pair[0].application)
         named.sort(key=lambda pair: (self.counts(pair[0]), rank_judgement(pair[0])), reverse=True)
-        groups = defaultdict[tuple[Application, Disruption | None], list[tuple[Judgement, str]]](list)
-        for judgement, name in named:
-            groups[judgement.application, judgement.failure].append((judgement, name))
+        groups = group_by(named, lambda pair: (pair[0].application, pair[0].failure))
         outcomes: dict[Application, dict[Disruption | None, ApplicationOutcome]] = {}
         for (application, kind), group in groups.items():
             judgements, names = zip(*group, strict=True)
@@ -431,12 +427,7 @@ class Assessment:
 def judge_damages(judge: Judge, damages: Iterable[Damage]) -> tuple[JudgedFailure, ...]:
     """Judge the failures of single nodes and zones among *damages*."""
     return tuple(
-        JudgedFailure(
-            damage.failure.name,
-            kind,
-            judge.judge(damage.impacts, kind),
-            is_incomplete=damage.is_unknown,
-        )
+        JudgedFailure(damage.failure.name, kind, judge.judge(damage.impacts, kind), is_incomplete=damage.is_unknown)
         for damage in damages
         if (kind := disruption_of(damage.failure.kind))
     )
@@ -461,10 +452,8 @@ def judge_orders(
 def judge_disks(judge: Judge, namespace: str = "") -> tuple[JudgedFailure, ...]:
     """Judge the loss of each node's disk against the ``writes_lost`` targets. It needs no simulation."""
     names = {row: node.name for row, node in enumerate(judge.classifier.state.nodes)} | {PENDING: "its future node"}
-    losses = (
-        JudgedFailure(name, Disruption.NODE, judge.judge_disk_loss(row, namespace)) for row, name in names.items()
-    )
-    return tuple(loss for loss in losses if loss.judgements)
+    losses = ((name, judge.judge_disk_loss(row, namespace)) for row, name in names.items())
+    return tuple(JudgedFailure(name, Disruption.NODE, judgements) for name, judgements in losses if judgements)
 
 
 def needs_run(judge: Judge, predicted: Damage) -> bool:
@@ -515,11 +504,8 @@ def _is_harm(judgement: Judgement) -> bool:
         return True
     if impact.effect is Effect.STARTS_UNPROBED or (impact.is_preexisting and not impact.is_incident):
         return False
-    return (
-        impact.is_downtime
-        or judgement.loses_data
-        or (judgement.verdict.is_error and impact.counts_as is not Meaning.LOST_REDUNDANCY)
-    )
+    is_error = judgement.verdict.is_error and impact.counts_as is not Meaning.LOST_REDUNDANCY
+    return impact.is_downtime or judgement.loses_data or is_error
 
 
 def _describe_cause(judgement: Judgement) -> str:

@@ -47,9 +47,8 @@ class EventRecords:
         risks = [risk for risk in risks if risk.subject not in down or not _is_implied_by_outage(risk)]
         risks = [risk for risk in risks if not _repeats_outage(risk, risks)]
         victims = {key for risk in risks for key in risk.victims}  # their containers exit for want of a dependency
-        return rank_records(
-            risk for risk in risks if risk.impacts[0].effect is not Effect.RESTARTS or victims.isdisjoint(risk.keys)
-        )
+        restarting = {risk for risk in risks if risk.impacts[0].effect is Effect.RESTARTS}
+        return rank_records(risk for risk in risks if risk not in restarting or victims.isdisjoint(risk.keys))
 
     @property
     def open(self) -> list[RiskRecord]:

@@ -4,6 +4,7 @@ from collections.abc import Collection, Iterable
 from copy import copy
 from datetime import date, timedelta
 from fnmatch import fnmatchcase
+from itertools import product
 from pathlib import Path
 from typing import Annotated
 
@@ -48,11 +49,8 @@ def suggest_last_day(folder: Path) -> str:
 
 def takes_down(exception: Accepted, names: Collection[str]) -> bool:
     """Return True if the ``takesDown`` of *exception* lists any of *names*."""
-    return any(
-        is_comparable(pattern, name) and matches_name(pattern, name)
-        for pattern in exception.takes_down
-        for name in names
-    )
+    pairs = product(exception.takes_down, names)
+    return any(is_comparable(pattern, name) and matches_name(pattern, name) for pattern, name in pairs)
 
 
 class ExceptionTracker:
@@ -129,13 +127,7 @@ class ExceptionTracker:
     def table(self) -> Table[ExceptionRow]:
         """Build the table ``exceptions``."""
         return EXCEPTIONS.build(
-            ExceptionRow(
-                object=exception.object,
-                rule=exception.rule,
-                reason=exception.reason,
-                last_day=exception.last_day,
-                state=self._state(exception),
-            )
+            ExceptionRow(exception.object, exception.rule, exception.reason, exception.last_day, self._state(exception))
             for exception in self.accepted
         )
 

@@ -32,6 +32,7 @@ from gxsim.model.catalogue.software import Category
 from gxsim.model.spec.dependencies import DEGRADES, TELEMETRY
 from gxsim.simulation.dependencies.graph import CHANNEL, CONTROL_PLANE, DNS, ENTRY, GROUP, PATH, WEBHOOK, Vertex
 from gxsim.simulation.dependencies.workloads import BATCH_KINDS
+from gxsim.util.grouping import group_by
 from gxsim.util.units import counted, plural
 
 MODELLED_USER_KINDS = (PATH, ENTRY, CHANNEL)
@@ -341,10 +342,7 @@ class Importance:
 
     @cached_property
     def _workloads_by_application(self) -> dict[Application, list[Vertex]]:
-        workloads: dict[Application, list[Vertex]] = {}
-        for workload in self._graph.workloads:
-            workloads.setdefault(self._applications.of(ObjectRef(*workload)), []).append(workload)
-        return workloads
+        return dict(group_by(self._graph.workloads, lambda workload: self._applications.of(ObjectRef(*workload))))
 
     @cached_property
     def _pods_by_host(self) -> Counter[str]:

@@ -141,17 +141,14 @@ class MechanismFinder:
             return list(self._explain_entry(impact, site)) or recorded
         if impact.object.kind == GROUP:
             reasons = list(self._explain_quorum(impact, site)) or recorded
-            is_etcd = any(
-                group.control_plane and group.name == impact.name for group in self._case.model.consensus_groups
-            )
+            groups = self._case.model.consensus_groups
+            is_etcd = any(group.control_plane and group.name == impact.name for group in groups)
             return [*reasons, *explain_lost_redundancy(self._state)] if is_etcd else reasons
         if impact.vertex == CONTROL_PLANE:
             if stopped := explain_stopped_component(self._state):
                 return [stopped]
-            return [
-                *(list(self._explain_control_plane(impact, site)) or recorded),
-                *explain_lost_redundancy(self._state),
-            ]
+            reasons = list(self._explain_control_plane(impact, site)) or recorded
+            return [*reasons, *explain_lost_redundancy(self._state)]
         if impact.dependency and impact.effect is not Effect.LOSES_MEMBER:
             return [self._explain_dependency(impact, impact.dependency, recorded)]
         return self._explain_pods(impact, recorded, site)
@@ -368,9 +365,8 @@ class MechanismFinder:
             if impact.payload.lowest_up >= needed:
                 yield Reason(ReasonCode.LEADER_STOPS)
                 return
-            yield Reason(
-                ReasonCode.TOO_FEW_MEMBERS_UP, impact.object.name, details | {"left": impact.payload.lowest_up}
-            )
+            details["left"] = impact.payload.lowest_up
+            yield Reason(ReasonCode.TOO_FEW_MEMBERS_UP, impact.object.name, details)
             if needed < members and pods and not any(pdbs_for_pod(self._state, pod) for pod in pods):
                 yield Reason(ReasonCode.NO_PDB)
         elif failed and members == 1:
@@ -404,12 +400,8 @@ def waits_for_control_plane(impact: Impact, points: SinglePoints, nodes: Collect
 
 def find_protected_workload(judge: Judge, mechanism: Mechanism) -> ObjectRef | None:
     """Return the workload for whose volume a storage pod blocks a drain, if that is the *mechanism*."""
-    pvcs = [
-        pvc
-        for reason in mechanism.reasons
-        if reason.code in (ReasonCode.HOLDS_LAST_COPY, ReasonCode.COPY_CANNOT_MOVE)
-        for pvc in reason.details["pvcs"]
-    ]
+    codes = ReasonCode.HOLDS_LAST_COPY, ReasonCode.COPY_CANNOT_MOVE
+    pvcs = [*reason.details["pvcs"] for reason in mechanism.reasons if reason.code in codes]
     state, graph = judge.classifier.state, judge.classifier.graph
     for pod in state.bound_pods().tolist() if pvcs else ():
         if pvcs[0] in state.template_of(pod).claim_keys:

@@ -20,6 +20,7 @@ from gxsim.model.base.object_ref import CLUSTER
 from gxsim.model.spec.suite import DATA_LOSS, Accepted, Disruption
 from gxsim.simulation.dependencies.graph import PATH, SERVICE
 from gxsim.simulation.reasons import brief_text
+from gxsim.util.grouping import group_by
 
 MARGIN, MIN_MARGIN_S = 0.2, 60.0  # assumed: covers random start times and restart back-offs
 INTENDED = "Intended"  # the reason of a proposal for which gxsim knows none
@@ -44,13 +45,24 @@ ACCEPTABLE_GAPS = {
 
 
 class OpenFinding(NamedTuple):
-    """A finding or gap that is accepted by its *object* and *rule*, since no judged impact stands for it."""
+    """A finding, gap or root cause that an exception accepts by its *object* and *rule*."""
 
     object: str
     rule: str
     reason: str = INTENDED
     failure: Disruption | None = None
     downtime_s: float | None = None
+
+    def accept(self, last_day: str) -> Accepted:
+        """Return the exception that allows it, with a margin on its downtime, until *last_day*."""
+        return Accepted(
+            object=glob.escape(self.object),
+            rule=self.rule,
+            reason=self.reason,
+            last_day=last_day,
+            failure=str(self.failure or ""),
+            max_downtime_s=_add_margin_s(self.downtime_s),
+        )
 
 
 def propose_exceptions(
@@ -68,26 +80,10 @@ def propose_exceptions(
     """
     exceptions = []
     for cause in find_root_causes(judge, failures, is_open):
-        exception = Accepted(
-            object=glob.escape(_name_cause(judge, cause)),
-            rule=_choose_rule(cause),
-            reason=explain(cause),
-            last_day=last_day,
-            failure=str(cause.failure or ""),
-            max_downtime_s=None if cause.harm is Harm.DATA_LOSS else _bound_s(cause.judgements),
-        )
-        exceptions.append(_with_dependants(exception, judge, cause.dependants))
-    for finding in findings:
-        exception = Accepted(
-            object=glob.escape(finding.object),
-            rule=finding.rule,
-            reason=finding.reason,
-            last_day=last_day,
-            failure=str(finding.failure or ""),
-            max_downtime_s=_add_margin_s(finding.downtime_s),
-        )
-        exceptions.append(exception)
-    return _merge(exceptions)
+        downtime_s = None if cause.harm is Harm.DATA_LOSS else _find_longest_s(cause.judgements)
+        root = OpenFinding(_name_cause(judge, cause), _choose_rule(cause), explain(cause), cause.failure, downtime_s)
+        exceptions.append(_with_dependants(root.accept(last_day), judge, cause.dependants))
+    return _merge([*exceptions, *(finding.accept(last_day) for finding in findings)])
 
 
 def choose_last_day() -> str:
@@ -165,12 +161,11 @@ def _name_dependant(judge: Judge, judgement: Judgement) -> str:
     return glob.escape(name)
 
 
-def _bound_s(judgements: Iterable[Judgement]) -> float | None:
-    """Return the limit that allows all *judgements*; None if one of them lasts until repair or for an unknown time."""
-    longest_s = (
+def _find_longest_s(judgements: Iterable[Judgement]) -> float:
+    """Return the longest downtime of *judgements*; inf if one of them lasts until repair or for an unknown time."""
+    return max(
         math.inf if item.downtime_s is None else item.downtime_s + item.impact.estimate_margin_s for item in judgements
     )
-    return _add_margin_s(max(longest_s))
 
 
 def _add_margin_s(downtime_s: float | None) -> float | None:
@@ -187,10 +182,7 @@ def _merge(exceptions: Iterable[Accepted]) -> tuple[Accepted, ...]:
 
     Beside a longer limit, harm without a duration needs a limit of 0, which it gets under the general rule.
     """
-    groups: dict[tuple[str, str, str], list[Accepted]] = {}
-    for exception in exceptions:
-        failure = "" if exception.rule == DATA_LOSS else exception.failure
-        groups.setdefault((exception.object, exception.rule, failure), []).append(exception)
+    groups = group_by(exceptions, lambda item: (item.object, item.rule, "" if item.rule == DATA_LOSS else item.failure))
     merged = []
     for _, group in sorted(groups.items()):
         widest = max(group, key=lambda item: math.inf if item.max_downtime_s is None else item.max_downtime_s)

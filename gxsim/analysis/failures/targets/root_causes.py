@@ -231,14 +231,13 @@ def find_root_causes(
         group.sort(key=lambda pair: rank_judgement(pair[0]), reverse=True)
         own = [pair for pair in group if tracer.find_subject(pair[0].impact.object) == subject]
         dependants = [pair for pair in group if tracer.find_subject(pair[0].impact.object) != subject]
+        failed = dict.fromkeys(name for _, name in (*own, *dependants) if name and kind is not Disruption.DRAIN)
         cause = RootCause(
             object=subject,
             application=judge.applications.of(subject),
             harm=harm,
             failure=kind,
-            failed=tuple(
-                dict.fromkeys(name for _, name in (*own, *dependants) if name and kind is not Disruption.DRAIN)
-            ),
+            failed=tuple(failed),
             own=tuple(judgement for judgement, _ in own),
             dependants=tuple(judgement for judgement, _ in dependants),
             rating=judge.importance.of(subject),
@@ -425,9 +424,8 @@ def _rank_cause(cause: RootCause) -> tuple[float, ...]:
     """Return a key that is larger for a worse cause: open ones, lost data, then who notices and for how long."""
     certain = [item.impact for item in cause.judgements if item.impact.is_certain]
     is_outage = any(impact.verdict >= Verdict.OUTAGE for impact in certain)
-    reaches_users = any(
-        item.impact.is_entry_point or item.impact.object.kind in (PATH, ENTRY, CHANNEL) for item in cause.judgements
-    )
+    impacts = (item.impact for item in cause.judgements)
+    reaches_users = any(impact.is_entry_point or impact.object.kind in (PATH, ENTRY, CHANNEL) for impact in impacts)
     stops_requests = cause.lead.downtime_s == math.inf and any(impact.object.kind == PATH for impact in certain)
     return (
         max(cause.status, Status.ACCEPTED) if cause.status < Status.UNDECIDED else Status.VIOLATED,

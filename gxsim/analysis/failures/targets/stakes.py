@@ -199,10 +199,9 @@ def rank_applications(assessment: Assessment) -> list[Application]:
         stake = weigh_impact(judge, worst.impact, worst.status)
         ranks.setdefault(application, []).append((not assessment.counts(worst), stake.rank))
     # The table has put what is undecided or rests on luck in its place, although that has no outcome.
-    harmed = iter(
-        sorted((item for item in assessment.applications if item in ranks), key=lambda item: min(ranks[item]))
-    )
-    return [next(harmed) if application in ranks else application for application in assessment.applications]
+    harmed = (application for application in assessment.applications if application in ranks)
+    ranked = iter(sorted(harmed, key=lambda application: min(ranks[application])))
+    return [next(ranked) if application in ranks else application for application in assessment.applications]
 
 
 def rank_failures(importance: Importance, damages: Iterable[Damage]) -> list[Damage]:

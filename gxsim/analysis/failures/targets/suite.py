@@ -169,16 +169,14 @@ class Suite:
     @property
     def error_tolerance(self) -> ErrorTolerance:
         """The bounds within which errors of new connections miss no target. A BenchSuite does not count them."""
-        targets = [target for target in (*self.targets, self.default) if target and target.relaxes]
-        targets = [
-            target for target in targets if target.measure == UNAVAILABLE and target.failure is not Disruption.DRAIN
-        ]
+        relaxing = (target for target in (*self.targets, self.default) if target and target.relaxes)
+        on_downtime = (target for target in relaxing if target.measure == UNAVAILABLE)
+        targets = [target for target in on_downtime if target.failure is not Disruption.DRAIN]
         counting = [target for target in targets if target.error_share < 1] or targets
         if not counting:
             return ErrorTolerance()
-        return ErrorTolerance(
-            min(target.error_share for target in counting), min(target.limit_s for target in counting)
-        )
+        share = min(target.error_share for target in counting)
+        return ErrorTolerance(share, min(target.limit_s for target in counting))
 
     def asks_about(self, failure: Disruption | None) -> bool:
         """Return True if a target bounds the downtime in this kind of *failure*."""

@@ -138,16 +138,11 @@ class _Coverage:
     def _find_services(self, workload: UnseenWorkload) -> list[Vertex]:
         """List the Services named after *workload* that have no pods."""
         classifier = self._judge.classifier
-        graph = classifier.graph
         called = self._absent.named_after(workload.namespace, workload.ref.name)
-        called += (
-            route.backend
-            for routes in classifier.routes_by_host.values()
-            for route in routes
-            if not graph.backends.get(route.backend)
-            and workload.namespace in ("", route.backend.namespace)
-            and is_named_after(route.backend.name, workload.ref.name)
-        )
+        backends = (route.backend for routes in classifier.routes_by_host.values() for route in routes)
+        for backend in (backend for backend in backends if not classifier.graph.backends.get(backend)):
+            if workload.namespace in ("", backend.namespace) and is_named_after(backend.name, workload.ref.name):
+                called.append(backend)
         return called
 
     def _with_callers(self, called: Sequence[Vertex]) -> Iterator[ObjectRef]:
