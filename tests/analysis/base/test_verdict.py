@@ -15,7 +15,6 @@ EFFECTS = {
     "blocked": {"is_blocked": True},
     "outage": {"downtimes_s": [0.0, 24.0]},
     "permanent-outage": {"downtimes_s": [24.0, math.inf]},
-    "data-loss": {"loses_data": True},
 }
 
 
