@@ -13,8 +13,8 @@ from typing import Any, Protocol, TypeGuard
 lazy import pandas
 
 from gxsim.errors import ScenarioError
-from gxsim.loader.usage_formats.detect import is_usage
 from gxsim.util.memory_files import DICT_PREFIX, MemoryFile, count_mounted, mounted
+lazy from gxsim.loader.usage_formats.detect import is_usage
 
 File = str | Path
 Document = File | Mapping[str, Any]
