@@ -50,11 +50,8 @@ def startup_notes(state: ClusterState, timings: PodLifecycles) -> Iterator[Note]
     for row in sorted(start_ups.by_owner, key=lambda row: -start_ups.usual_s(row)):
         owner, start_up = state.owners[row], start_ups.by_owner[row]
         subject = owner.subject
-        gives_start = timings.has_start_time(owner.template)
-        parts = [
-            0.0 if gives_start else start_up.init_s,
-            0.0 if timings.has_ready_time(owner.template) else start_up.ready_s,
-        ]
+        gives_start, gives_ready = timings.has_start_time(owner.template), timings.has_ready_time(owner.template)
+        parts = [0.0 if gives_start else start_up.init_s, 0.0 if gives_ready else start_up.ready_s]
         if any(part != 0.0 for part in parts):
             yield _note(subject, parts, "pod startup time", ABOUT_START_UPS)
         if start_up.pull_s != 0.0 and not gives_start and not timings.has_pull_time(owner.template):
@@ -79,12 +76,11 @@ def _estimate_startup(pods: Sequence[Pod]) -> ObservedStartup:
     pulls = [sample for sample in _samples(pods, "pull_s") if sample[0] > MIN_SIGNIFICANT_S]
     inits, readies = _samples(pods, "init_s"), _samples(pods, "start_up_s")
     fastest = min(pods, key=lambda pod: float("inf") if pod.start_up_s is None else pod.start_up_s)
+    is_slow_to_answer = readies and readies[0][0] > _probe_delay_s(fastest) + MIN_SIGNIFICANT_S
     return ObservedStartup(
         pull_s=_shortest_plausible_s(pulls),
         init_s=_shortest_plausible_s(inits) if inits and inits[0][0] > MIN_SIGNIFICANT_S else 0.0,
-        ready_s=_shortest_plausible_s(readies)
-        if readies and readies[0][0] > _probe_delay_s(fastest) + MIN_SIGNIFICANT_S
-        else 0.0,
+        ready_s=_shortest_plausible_s(readies) if is_slow_to_answer else 0.0,
         shown_s=_shortest_plausible_s(readies) if readies else None,
         template=fastest.template,
     )
@@ -131,9 +127,8 @@ def restore_run_times(state: ClusterState, owners: Sequence[int]) -> None:
     for row, owner in enumerate(state.owners):
         if owner.kind == "Job" and (ran_s := _estimate_pod_run_s(owner.workload)) is not None:
             job_times_s[top_owner(state, row)].append(ran_s)
-    state.records.get_or_create(RunTimes).run_s.update(
-        {row: max(times_s) for row, times_s in {**job_times_s, **pod_times_s}.items()}
-    )
+    for row, times_s in (job_times_s | pod_times_s).items():
+        state.records.get_or_create(RunTimes).run_s[row] = max(times_s)
 
 
 def run_time_notes(state: ClusterState, timings: PodLifecycles) -> Iterator[Note]:

@@ -160,9 +160,8 @@ class InitialStateBuilder:
         unstick_volume_waiters(self.state)
         for owner in range(len(self.state.owners)):
             restore_job_status(self.state, owner, self.pods_by_owner[owner])
-            mark_failing_revision(
-                self.state, owner, {row: self.state.cluster.pods[row] for row in self.pods_by_owner[owner]}
-            )
+            pods_by_row = {row: self.state.cluster.pods[row] for row in self.pods_by_owner[owner]}
+            mark_failing_revision(self.state, owner, pods_by_row)
             self._learn_admission(owner)
             if self.state.owners[owner].kind == "Job":
                 self._note_old_job(owner)
@@ -199,12 +198,8 @@ class InitialStateBuilder:
         """Return True if the (pod, owner row) pair is an ordinary running pod, as nearly all are."""
         pod, owner = owned
         has_new_volumes = pod.template.ephemeral_volumes or (pod.placed and self.has_free_volumes)
-        return (
-            owner != NO_OWNER
-            and pod.node_name in self.state.node_index
-            and is_plain_running(pod)
-            and not has_new_volumes
-        )
+        is_bound = pod.node_name in self.state.node_index
+        return owner != NO_OWNER and is_bound and is_plain_running(pod) and not has_new_volumes
 
     def _adopt_plain(self, pods: Iterable[tuple[Pod, int]]) -> None:
         """Add many ordinary running pods in one batch. This is the fast path of ``_adopt``."""
@@ -277,9 +272,8 @@ class InitialStateBuilder:
         elif pod.phase in TERMINAL_PHASES:  # its node may be long gone
             restore_pod(state, row, pod)
         elif pod.node_name:
-            raise ScenarioError(
-                pod.source, f"pod {pod.name} is bound to node {pod.node_name!r}, which is not in the input"
-            )
+            problem = f"pod {pod.name} is bound to node {pod.node_name!r}, which is not in the input"
+            raise ScenarioError(pod.source, problem)
         elif pod.terminating:  # kept by a finalizer
             state.terminate(row, 0.0)
         elif placed_nodes:
@@ -392,22 +386,17 @@ class InitialStateBuilder:
         """Return True if *owner* or one of its pods changed so recently that the next pod may still come."""
         state, workload = self.state, self.state.owners[owner].workload
         pods = self.pods_by_owner[owner]
-        times_s = [
-            to_simulation_time_s(state, workload.created_unix_s),
-            *state.pod_created_s[pods],
-            *state.pod_ready_since_s[pods],
-        ]
+        created_s = to_simulation_time_s(state, workload.created_unix_s)
+        times_s = [created_s, *state.pod_created_s[pods], *state.pod_ready_since_s[pods]]
         return owner in self.replacing or any(time_s > -STUCK_AFTER_S for time_s in times_s)
 
     def _record_rejection(self, owner: int) -> None:
         """Record that the cluster rejects the missing pods of *owner*, unless a quota in the input explains it."""
         state, controller = self.state, self.state.owners[owner]
         denial, present = controller.workload.refused, controller.workload.present_pods or 0
-        if (
-            denial is None
-            or self._count_active(owner) < present
-            or (not denial.problem and self._has_changed_recently(owner))
-        ):
+        if denial is None or self._count_active(owner) < present:
+            return
+        if not denial.problem and self._has_changed_recently(owner):
             return
         if state.cluster.applied_kinds & ADMITTING_KINDS:
             return  # the applied manifests may have removed the cause
@@ -549,9 +538,8 @@ class InitialStateBuilder:
                     state.mark_pod_ready(pod, LONG_AGO_S)
                     continue
                 reason = f"cannot start: its ReadWriteOnce volume is attached to {state.nodes[holder].name}"
-                state.notes.append(
-                    Note(category=ASSUMED, subject=f"Pod {state.pod_key(pod)}", reason=reason, first=True)
-                )
+                subject = f"Pod {state.pod_key(pod)}"
+                state.notes.append(Note(category=ASSUMED, subject=subject, reason=reason, first=True))
         images.note_assumptions()
 
     def _check_placement(self) -> None:
@@ -605,10 +593,10 @@ def _is_equivalent(template: PodTemplate, other: PodTemplate) -> bool:
 
 def _may_wait_for_pods(template: PodTemplate) -> bool:
     """Return True if binding another pod can make a pod of *template* schedulable."""
-    spreads = template.topology_spread_constraints
-    return bool(template.pod_affinity.required) or any(
-        spread.when_unsatisfiable == "DoNotSchedule" for spread in spreads
+    has_hard_spread = any(
+        spread.when_unsatisfiable == "DoNotSchedule" for spread in template.topology_spread_constraints
     )
+    return bool(template.pod_affinity.required) or has_hard_spread
 
 
 def _resolve_placement(state: ClusterState, placement: Placement) -> dict[tuple[str, str, str], list[int]]:

@@ -138,14 +138,10 @@ class OwnerResolver:
     def _note_one_off(self) -> None:
         """Add a note for each unknown controller that is assumed not to replace its pods."""
         one_off = [pod for pod in self.state.cluster.pods if pod.phase not in TERMINAL_PHASES and self._is_one_off(pod)]
-        subjects = [
-            f"{pod.owner.kind} {pod.template.namespace}/{pod.owner.name}"
-            for pod in one_off
-            if pod.owner and not pod.template.recreation
-        ]
         reason = "its pods run to completion and are assumed not to be recreated"
-        notes = (Note(category=ASSUMED, subject=subject, reason=reason) for subject in dict.fromkeys(subjects))
-        self.state.notes.extend(notes)
+        owners = ((pod.owner, pod.template.namespace) for pod in one_off if pod.owner and not pod.template.recreation)
+        for subject in dict.fromkeys(f"{owner.kind} {namespace}/{owner.name}" for owner, namespace in owners):
+            self.state.notes.append(Note(category=ASSUMED, subject=subject, reason=reason))
 
     def _owner_row(self, key: Key | None, pod: Pod) -> int:
         """Return the owner row for *pod* and its owner *key*. A StatefulSet owns only pods with matching names."""
@@ -153,9 +149,8 @@ class OwnerResolver:
             return NO_OWNER
         row = self.rows.get(key, self.rows.get(("Pod", key[1], pod.name), NO_OWNER))
         controller = self.state.owners[row] if row != NO_OWNER else None
-        return (
-            NO_OWNER if controller and controller.kind == "StatefulSet" and controller.ordinal_of(pod.name) < 0 else row
-        )
+        is_misnamed = controller and controller.kind == "StatefulSet" and controller.ordinal_of(pod.name) < 0
+        return NO_OWNER if is_misnamed else row
 
     def _adopting_workload(self, pod: Pod) -> Key | None:
         """Return the key of the workload whose selector adopts an ownerless running pod (ClaimPods), or None.
@@ -228,9 +223,8 @@ class OwnerResolver:
         """Add a Deployment's ReplicaSets: those in the input, those inferred from its pods, or a new one."""
         sets = [Owner.from_workload(workload, parent=row, created_s=self.created_s) for workload in self.children[key]]
         for replica_set in sets:
-            replica_set.name_revision(
-                replica_set.template.labels.get(HASH_LABEL) or template_hash(replica_set.template)
-            )
+            template = replica_set.template
+            replica_set.name_revision(template.labels.get(HASH_LABEL) or template_hash(template))
         sets += [self._infer_replica_set(row, unlisted, self.pods[unlisted]) for unlisted in self.unlisted[key]]
         controller = self.state.owners[row]
         pods = {s.name: self.pods.get(s.full_key, []) for s in sets}
@@ -389,12 +383,10 @@ def _current_template(controller: Owner, pods: Sequence[Pod]) -> PodTemplate | N
     for pod in sorted(pods, key=lambda pod: (len(pod.name), pod.name)):
         label = pod.template.labels.get(REVISION_LABEL, "")
         if label and label != updated and label == (current or label):
-            generated_pvcs = {
-                controller.workload.pvc_name(pvc, pod.name) for pvc in controller.workload.claim_templates
-            }
-            return replace(
-                pod.template, claims=tuple(name for name in pod.template.claims if name not in generated_pvcs)
-            )
+            workload = controller.workload
+            generated_pvcs = {workload.pvc_name(pvc, pod.name) for pvc in workload.claim_templates}
+            claims = tuple(name for name in pod.template.claims if name not in generated_pvcs)
+            return replace(pod.template, claims=claims)
     return None
 
 
@@ -416,11 +408,8 @@ def _equals_ignoring_hash(template: PodTemplate, other: PodTemplate) -> bool:
     if not template.manifest:
         return template_hash(template) == template_hash(other)
     labels = {name: value for name, value in other.labels.items() if name != HASH_LABEL}
-    return (
-        template.manifest.get("spec") == other.manifest.get("spec")
-        and template.labels == labels
-        and template.annotations == other.annotations
-    )
+    has_same_metadata = template.labels == labels and template.annotations == other.annotations
+    return has_same_metadata and template.manifest.get("spec") == other.manifest.get("spec")
 
 
 # ---- inferring an owner from its pods ---------------------------------------------------------------------------

@@ -57,7 +57,7 @@ from gxsim.util.units import human_duration
 STUCK_AFTER_S = 300.0  # a pod that has not started or become Ready by then is stuck
 PROBES_S = 30.0  # three probes at the default period
 ATTACHED = "a zonal disk that attaches to one node at a time"
-LOCAL = "a local disk on the pod's node"
+EXCLUSIVE_DISKS = {UNKNOWN_DISKS: ATTACHED, STATIC_PROVISIONER: "a local disk on the pod's node"}  # by provisioner
 # A container that ran longer resets its back-off (hasExpired in client-go util/flowcontrol/backoff.go).
 BACKOFF_RESET_S = 600.0
 PROGRAMS = (APISERVER, ETCD, CONTROLLERS, SCHEDULER)  # the names of their containers
@@ -153,15 +153,11 @@ class VolumeRestorer:
             if volume is None and pvc.storage_class in classes and not is_lost:
                 provision(state, pvc, node)
                 storage_class = classes[pvc.storage_class]
-                likely = f"provisioned by {storage_class.provisioner}"
+                assumption = "reachable according to its StorageClass"
                 if storage_class.missing or storage_class.assumed:
-                    assumption = likely
-                else:
-                    assumption = "reachable according to its StorageClass"
+                    assumption = f"provisioned by {storage_class.provisioner}"
                 if is_exclusive(pvc):
-                    assumption = {UNKNOWN_DISKS: ATTACHED, STATIC_PROVISIONER: LOCAL}.get(
-                        storage_class.provisioner, assumption
-                    )
+                    assumption = EXCLUSIVE_DISKS.get(storage_class.provisioner, assumption)
             elif volume is None:
                 volume = Volume(
                     name=pvc.volume or f"pvc-{pvc.namespace}-{name}",
@@ -182,9 +178,8 @@ class VolumeRestorer:
             if volume is not None:
                 state.storage.put_claim(replace(pvc, volume=volume.name, bound=True, lost=pvc.lost or is_lost))
             if assumption and not is_lost:
-                missing = state.cluster.missing_kinds(
-                    "PersistentVolumeClaim", "PersistentVolume", namespace=pvc.namespace
-                )
+                kinds = ("PersistentVolumeClaim", "PersistentVolume")
+                missing = state.cluster.missing_kinds(*kinds, namespace=pvc.namespace)
                 subject, reason = f"PersistentVolume of {key}", f"assumed to be {assumption}"
                 state.notes.append(Note(category=ASSUMED, subject=subject, reason=reason, missing=missing))
 
@@ -299,10 +294,10 @@ def note_assumed_drivers(state: ClusterState) -> None:
     }
     reason, missing = "assumed to attach each volume to one node", state.cluster.missing_kinds("CSIDriver")
     for name in sorted(unknown):
-        subject = f"CSIDriver {name}"
-        state.notes.append(
-            Note(category=ASSUMED, subject=subject, reason=reason, about=ABOUT_ATTACHMENTS, missing=missing)
+        note = Note(
+            category=ASSUMED, subject=f"CSIDriver {name}", reason=reason, about=ABOUT_ATTACHMENTS, missing=missing
         )
+        state.notes.append(note)
 
 
 def note_assumed_topology(state: ClusterState) -> None:
@@ -358,41 +353,33 @@ def _job_status(state: ClusterState, job: Workload, pods: Sequence[int]) -> JobS
     """Build the status of *job*. Finished *pods*, and those that fail by deletion, are already counted in it."""
     progress, counts_terminating = job.job_progress, not replaces_only_failed(job)
     failures_s = [float(state.details.pod_exited_s[pod]) for pod in pods if state.pod_phase[pod] == PHASE_FAILED]
-    annotated = {
-        int(state.pod_ordinal[pod]): state.cluster.pods[pod].template.annotations
-        for pod in pods
-        if is_active(state, pod)
-    }
+    ended = {pod for pod in pods if state.pod_phase[pod] > PHASE_RUNNING}
+    terminating = {pod for pod in pods if counts_terminating and state.pod_terminating[pod]}
+    index_failures = {}
+    active = {int(state.pod_ordinal[pod]): state.cluster.pods[pod] for pod in pods if is_active(state, pod)}
+    for index, active_pod in active.items():
+        if (count := active_pod.template.annotations.get(INDEX_FAILURES, "")).isdecimal():
+            index_failures[index] = (int(count), 0)
     return JobStatus(
-        counted={
-            pod
-            for pod in pods
-            if state.pod_phase[pod] > PHASE_RUNNING or (counts_terminating and state.pod_terminating[pod])
-        },
+        counted=ended | terminating,
         started_s=_time_s(state, job.started_unix_s),
         succeeded=job.succeeded,
         failed=job.failed,
         failures=job.failed,
         last_failure_s=max(failures_s, default=-math.inf),
         suspended=job.suspend and job.created_unix_s is not None,
-        completed_indexes=set().union(
-            *(_clip_indexes(interval, job.completions) for interval in progress.completed_indexes)
-        ),
-        failed_indexes=set().union(*(_clip_indexes(interval, job.completions) for interval in progress.failed_indexes)),
-        index_failures={
-            index: (int(count), 0)
-            for index, annotations in annotated.items()
-            if (count := annotations.get(INDEX_FAILURES, "")).isdecimal()
-        },
+        completed_indexes=_collect_indexes(progress.completed_indexes, job.completions),
+        failed_indexes=_collect_indexes(progress.failed_indexes, job.completions),
+        index_failures=index_failures,
         end=progress.end,
         ended_s=to_simulation_time_s(state, job.finished_unix_s) if job.finished else None,
         complete=job.finished and progress.end is not None and progress.end.succeeded,
     )
 
 
-def _clip_indexes(indexes: range, completions: int | None) -> range:
-    """Return the part of *indexes* that exists in a Job with this number of *completions*."""
-    return range(indexes.start, min(indexes.stop, completions or 0))
+def _collect_indexes(intervals: Iterable[range], completions: int | None) -> set[int]:
+    """Return the indexes in *intervals* that exist in a Job with this number of *completions*."""
+    return {*range(interval.start, min(interval.stop, completions or 0)) for interval in intervals}
 
 
 def to_simulation_time_s(state: ClusterState, unix_s: float | None) -> float:
@@ -462,9 +449,8 @@ def _unready_s(state: ClusterState, row: int, pod: Pod) -> float:
 
 def _readiness_deadline_s(state: ClusterState, row: int) -> float:
     """Return how long the pod in *row* may take to become Ready: its workload's usual time plus a margin."""
-    usual_s = (
-        state.records.get_or_create(ObservedStartups).by_owner.get(pod_top_owner(state, row), ObservedStartup()).shown_s
-    )
+    startups = state.records.get_or_create(ObservedStartups).by_owner
+    usual_s = startups.get(pod_top_owner(state, row), ObservedStartup()).shown_s
     return STUCK_AFTER_S if usual_s is None else usual_s + min(STUCK_AFTER_S, usual_s + PROBES_S)
 
 
@@ -541,8 +527,7 @@ def mark_failing_revision(state: ClusterState, row: int, pods: Mapping[int, Pod]
         crashes=crashes,
         ordinals=ordinals if owner.kind == "StatefulSet" and len(current) < len(live) else None,
     )
-    subject = owner.subject
-    state.notes.append(Note(category=ASSUMED, subject=subject, reason=reason))
+    state.notes.append(Note(category=ASSUMED, subject=owner.subject, reason=reason))
 
 
 def _was_never_ready(state: ClusterState, row: int, pods: Mapping[int, Pod]) -> bool:
@@ -574,15 +559,11 @@ def _has_worked(state: ClusterState, row: int, pods: Sequence[Pod]) -> bool:
         parent = state.owners[owner.parent]
         return parent.workload.was_available and revision_name(parent) == revision_name(owner)
     workload, created_unix_s = owner.workload, owner.workload.created_unix_s
-    if (
-        owner.kind != "StatefulSet"
-        or created_unix_s is None
-        or not workload.current_revision == workload.update_revision != ""
-    ):
+    has_one_revision = workload.current_revision == workload.update_revision != ""
+    if owner.kind != "StatefulSet" or created_unix_s is None or not has_one_revision:
         return False
-    return all(
-        pod.created_unix_s is not None and pod.created_unix_s > created_unix_s + REPLACEMENT_AGE_S for pod in pods
-    )
+    replaced_from_unix_s = created_unix_s + REPLACEMENT_AGE_S
+    return all(pod.created_unix_s is not None and pod.created_unix_s > replaced_from_unix_s for pod in pods)
 
 
 def _was_ready(pod: Pod) -> bool:

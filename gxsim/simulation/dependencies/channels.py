@@ -60,17 +60,9 @@ def _default_ports(
 ) -> dict[Vertex, int]:
     """Map the orderer group and the peer Services to Fabric's default ports, where they use them (0 if unknown)."""
     group = next((group for group in model.consensus_groups if group.name == ledger.orderers), None)
-    members = (
-        templates[0]
-        for workload, templates in workloads.templates.items()
-        if group and group.selects_pod(workload.namespace, templates[0].labels)
-    )
-    peers = (
-        service
-        for service in services
-        if service.key in ledger.peers and any(port.port == PEER_PORT for port in service.ports)
-    )
-    ports = {service_vertex(service.key): PEER_PORT for service in peers}
+    members = [workloads.templates[member][0] for member in workloads.list_members(group)] if group else []
+    peers = [service for service in services if service.key in ledger.peers]
+    ports = {service_vertex(peer.key): PEER_PORT for peer in peers if any(p.port == PEER_PORT for p in peer.ports)}
     return ports | {group_vertex(ledger.orderers): assume_default_port(members, ORDERER_PORT) or 0}
 
 
@@ -85,11 +77,9 @@ def projection_vertex(ledger: Ledger) -> Vertex:
 def projection_dependencies(ledger: Ledger, model: Model, workloads: Iterable[Vertex]) -> Iterator[Dependency]:
     """Yield the edges of the projection of *ledger*: to its projector, the channel, and any one writing path."""
     make_edge = partial(Dependency, source=projection_vertex(ledger), origin=FROM_CHANNELS)
-    yield from (
-        make_edge(target=workload, why="stores the events")
-        for workload in workloads
-        if workload.key == ledger.projector
-    )
+    for workload in workloads:
+        if workload.key == ledger.projector:
+            yield make_edge(target=workload, why="stores the events")
     yield make_edge(target=Vertex(CHANNEL, "", ledger.name), why="its commits produce the events")
     for path in writing_paths(model, ledger):
         yield make_edge(target=Vertex(PATH, "", path.name), why="writes commands", group="writes")
@@ -117,18 +107,13 @@ def _all_channel_edges(ledger: Ledger, workloads: WorkloadIndex) -> Iterator[Dep
     yield make_edge(source=channel, target=event_peer, why="event peer", caller=submitter if has_gateway else None)
     for name, peers in ledger.endorsers.items():
         organisation = Vertex(ORGANISATION, ledger.name, name)
-        yield make_edge(
-            source=channel,
-            target=organisation,
-            why="endorses transactions",
-            group="endorsers",
-            enough=ledger.endorsements,
-        )
-        make_peer_edge = partial(
-            make_edge, source=organisation, why="peer of the organisation", group="peers", onward=chaincode
-        )
-        for endorser in map(service_vertex, peers):
-            yield make_peer_edge(target=endorser, caller=None if endorser == sender else sender)
+        why = "endorses transactions"
+        yield make_edge(source=channel, target=organisation, why=why, group="endorsers", enough=ledger.endorsements)
+        for peer_service in map(service_vertex, peers):
+            why, caller = "peer of the organisation", None if peer_service == sender else sender
+            yield make_edge(
+                source=organisation, target=peer_service, why=why, group="peers", onward=chaincode, caller=caller
+            )
     why = f"channel {ledger.name}"
     for workload in workloads.owners:
         if workload.key == ledger.submitter:

@@ -103,15 +103,9 @@ def redirect_to_wrong_addresses(
     }
     for dependency in dependencies:
         hint = wrong.get((dependency.source, dependency.target.name))
-        if (
-            hint
-            and dependency.target.kind == SERVICE
-            and dependency.origin != INFERRED
-            and (dependency.source, dependency.target) not in correct
-        ):
-            target = Vertex(WRONG_ADDRESS, "", hint.target.name)
-            yield replace(
-                dependency, target=target, why=f"{hint.why} instead of {dependency.target.title}", pods=(), port=0
-            )
+        is_declared = dependency.target.kind == SERVICE and dependency.origin != INFERRED
+        if hint and is_declared and (dependency.source, dependency.target) not in correct:
+            why = f"{hint.why} instead of {dependency.target.title}"
+            yield replace(dependency, target=Vertex(WRONG_ADDRESS, "", hint.target.name), why=why, pods=(), port=0)
         else:
             yield dependency

@@ -140,11 +140,8 @@ class Connections:
         if service is None:
             return [_external_end(target.name)] if target.kind == EXTERNAL else []
         if service.external_name:
-            return [
-                _external_end(edge.target.name)
-                for edge in self.graph.direct_dependencies(target)
-                if edge.target.kind == EXTERNAL
-            ]
+            edges = self.graph.direct_dependencies(target)
+            return [_external_end(edge.target.name) for edge in edges if edge.target.kind == EXTERNAL]
         addresses = service.outside_endpoints
         if service.key == API_SERVICE and not addresses:
             addresses = self.state.cluster.api_servers or ("",)
@@ -223,9 +220,8 @@ class Connections:
     ) -> NDArray[np.int64]:
         """Return the state matrix for the pods of two templates, evaluating one pod per policy equivalence class."""
         by_node = sources[0].host_network
-        (callers, rows), (called, columns) = (
-            _pick_representatives(policies, ends, by_node=by_node) for ends in (sources, targets)
-        )
+        callers, rows = _pick_representatives(policies, sources, by_node=by_node)
+        called, columns = _pick_representatives(policies, targets, by_node=by_node)
         states = [
             [self.evaluate(policies, dependency, source, target).state for target in called] for source in callers
         ]

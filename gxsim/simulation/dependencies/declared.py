@@ -96,9 +96,8 @@ def resolve_declared_dependencies(
                 declared.notes.append(_no_effect_note(location, f"{source.title} has no {probe.replace('_', ' ')}"))
     errors.raise_if_any()
     corrected = {(d.source, d.target, d.kind) for d in locations if d.origin == FROM_MODEL}
-    corrected |= {
-        (source, target, kind) for source, target in declared.excluded for kind in (*INFERRED_KINDS, kinds.DEGRADES)
-    }
+    for source, target in declared.excluded:
+        corrected.update((source, target, kind) for kind in (*INFERRED_KINDS, kinds.DEGRADES))
     kept = [d for d in locations if d.origin == FROM_MODEL or (d.source, d.target, d.kind) not in corrected]
     declared.dependencies = list(_drop_missing_probes(kept, workloads))
     _check_groups(locations)
@@ -217,11 +216,8 @@ def _check_groups(locations: dict[Dependency, str]) -> None:
         first = firsts.setdefault(key, dependency)
         differing = [name for name in ("kind", "enough", "start") if getattr(first, name) != getattr(dependency, name)]
         if differing:
-            problem = (
-                f"the entries of group {dependency.group!r} differ in {listed(differing)}; use the same values in "
-                "all of them"
-            )
-            raise ScenarioError(location, problem)
+            problem = f"the entries of group {dependency.group!r} differ in {listed(differing)}"
+            raise ScenarioError(location, f"{problem}; use the same values in all of them")
         if dependency.enough > sizes[key]:
             problem = f"group {dependency.group!r} requires {dependency.enough} entries but has only {sizes[key]}"
             raise ScenarioError(f"{location}.enough", f"{problem}; use at most {sizes[key]}")

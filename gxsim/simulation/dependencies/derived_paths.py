@@ -84,28 +84,23 @@ class CallGraph:
         graph, workloads = self.services.graph, self.services.workloads(service)
         certain = dict[str, set[object]]()
         for workload in workloads:
-            serving = (
-                edge
-                for edge in graph.direct_dependencies(workload)
-                if edge.target.kind == SERVICE and edge.as_serving_dependency().kind == ANSWER
-            )
-            # a volume mount is not a call
-            for group in split_into_groups(
-                dependency for dependency in serving if dependency.is_direct or dependency.certain
-            ):
+            to_services = (edge for edge in graph.direct_dependencies(workload) if edge.target.kind == SERVICE)
+            serving = (edge for edge in to_services if edge.as_serving_dependency().kind == ANSWER)
+            calls = (edge for edge in serving if edge.is_direct or edge.certain)  # a volume mount is not a call
+            for group in split_into_groups(calls):
                 targets = {graph.resolve_target(dependency)[0] for dependency in group}
                 for dependency in group:
                     target, pods = graph.resolve_target(dependency)
-                    replicas = self.services.replicas(target.key)
-                    if not set(workloads).isdisjoint(self.services.workloads(target.key)):
+                    backends = self.services.workloads(target.key)
+                    if not set(workloads).isdisjoint(backends):
                         continue
-                    if not self.services.workloads(target.key):
+                    if not backends:
                         self._omit(service, target.key, "it has no pods in the input")
                     elif self._with_alternatives:
                         certain.setdefault(target.key, set())
                         if len(targets) > dependency.enough:
                             self._optional.add((service, target.key))
-                    elif len(group) > dependency.enough or (pods and replicas > 1):
+                    elif len(group) > dependency.enough or (pods and self.services.replicas(target.key) > 1):
                         self._omit(service, target.key, "the dependency has alternatives or targets specific pods")
                     else:
                         certain.setdefault(target.key, set()).update([workload] if dependency.is_certain else [])

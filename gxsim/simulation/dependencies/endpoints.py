@@ -23,6 +23,7 @@ from gxsim.kube.state.selection import (
 from gxsim.kube.state.timeline import Timeline
 from gxsim.kube.state.workloads import Resize
 from gxsim.model.k8s.cluster import Service
+from gxsim.util.grouping import group_by
 from gxsim.util.kernels.intervals import at, combine, count, durations, steps
 
 STATES = ("whole", "degraded", "none")
@@ -141,23 +142,15 @@ def count_services(timeline: Timeline, counted: Sequence[Service]) -> list[Servi
     state = timeline.state
     services = {service.key: service for service in counted}
     members = long_running_services(state, counted)
-    selectorless = {
-        name: all_member_pods(periods) for name, periods in members.items() if services[name].selector is None
-    }
+    selectorless = {name: all_member_pods(members[name]) for name in members if services[name].selector is None}
     selectorless = {name: pods for name, pods in selectorless.items() if pods}
     endpoints = timeline.changes("pod_endpoint")
     series: list[ServiceSeries] = []
-    for includes_unready, listed in (
-        (False, endpoints.values == ENDPOINT_READY),
-        (True, endpoints.values != NO_ENDPOINT),
-    ):
-        periods_by_service = {
-            name: periods
-            for name, periods in members.items()
-            if name not in selectorless and services[name].publish_not_ready_addresses == includes_unready
-        }
-        if periods_by_service:
-            series += _build_series(timeline, periods_by_service, (endpoints.times_s, endpoints.rows, listed))
+    selecting = (name for name in members if name not in selectorless)
+    for includes_unready, names in group_by(selecting, lambda name: services[name].publish_not_ready_addresses).items():
+        listed = endpoints.values != NO_ENDPOINT if includes_unready else endpoints.values == ENDPOINT_READY
+        periods_by_service = {name: members[name] for name in names}
+        series += _build_series(timeline, periods_by_service, (endpoints.times_s, endpoints.rows, listed))
     if selectorless:
         pods = np.isin(np.arange(len(state.pod_names)), [*members_ever for members_ever in selectorless.values()])
         manual, started_up = timeline.selectorless_endpoints(pods), _started_up_points(timeline, pods)
@@ -213,9 +206,8 @@ def _started_up_points(timeline: Timeline, pods: NDArray[np.bool_]) -> Points:
     for pod in np.flatnonzero(pods).tolist():
         (up_s, up), (ready_s, is_ready) = serving.for_row(pod), ready.for_row(pod)
         times_s, answers = np.union1d(up_s, ready_s), False
-        for time_s, serves, ready_now in zip(
-            times_s, at(up_s, up, times_s), at(ready_s, is_ready, times_s), strict=True
-        ):
+        serves_at, ready_at = at(up_s, up, times_s), at(ready_s, is_ready, times_s)
+        for time_s, serves, ready_now in zip(times_s, serves_at, ready_at, strict=True):
             answers = bool(serves) and (answers or bool(ready_now))
             points.append((float(time_s), pod, answers))
     times, rows, values = zip(*sorted(points), strict=True) if points else ((), (), ())
@@ -265,18 +257,16 @@ def _with_scalings(
     scaled_s = np.array([scaling.time_s for scaling in scalings])
     times_s = np.union1d(service.times_s, scaled_s)
     added = np.cumsum([change.after - change.before for change in scalings])
-    believed, answering = (
-        at(service.times_s, levels, times_s).astype(np.int64) for levels in (service.believed, service.answering)
-    )
+    service = _resample(service, times_s)
     autoscaled = at(scaled_s, added, times_s, blank=0).astype(np.int64)
     initial_replicas = {change.owner: change.before for change in reversed(scalings)}
     replicas = sum(initial_replicas.values())
-    is_off = (replicas + autoscaled == 0) & (answering == 0) & (len(initial_replicas) == len(owners))
+    is_off = (replicas + autoscaled == 0) & (service.answering == 0) & (len(initial_replicas) == len(owners))
     if any(isinstance(change, Resize) for change in scalings):
         # Replicas that did not serve at the start are removed first.
         autoscaled += max(0, replicas - service.answering_at_start)
-    service = replace(service, times_s=times_s, believed=believed, answering=answering, autoscaled=autoscaled)
-    is_off &= classify_endpoints(service, answering) == NONE
+    service = replace(service, autoscaled=autoscaled)
+    is_off &= classify_endpoints(service, service.answering) == NONE
     return replace(service, scaled_to_zero_s=float(durations(times_s, horizon_s)[is_off].sum()))
 
 
@@ -375,21 +365,19 @@ def series_since(service: ServiceSeries, time_s: float) -> ServiceSeries:
         return replace(service, answering_at_start=int(service.answering[0]), times_s=np.array([time_s]))
     before = int(at(service.times_s, service.answering, np.nextafter(time_s, 0.0)))
     times = np.append(time_s, service.times_s[service.times_s > time_s])
-    believed, answering = (
-        at(service.times_s, levels, times).astype(np.int64) for levels in (service.believed, service.answering)
-    )
     autoscaled = None
     if service.autoscaled is not None:
         added = at(service.times_s, service.autoscaled, np.append(np.nextafter(time_s, 0.0), times)).astype(np.int64)
         autoscaled = added[1:] - added[0]
-    return ServiceSeries(
-        name=service.name,
-        answering_at_start=before,
-        times_s=times,
-        believed=believed,
-        answering=answering,
-        autoscaled=autoscaled,
-    )
+    since = _resample(service, times)
+    return replace(since, answering_at_start=before, autoscaled=autoscaled, added=False, scaled_to_zero_s=0.0)
+
+
+def _resample(service: ServiceSeries, times_s: NDArray) -> ServiceSeries:
+    """Return *service* with its endpoint counts at *times_s*."""
+    believed = at(service.times_s, service.believed, times_s).astype(np.int64)
+    answering = at(service.times_s, service.answering, times_s).astype(np.int64)
+    return replace(service, times_s=times_s, believed=believed, answering=answering)
 
 
 def classify_endpoints(service: ServiceSeries, endpoints: NDArray) -> NDArray[np.int64]:

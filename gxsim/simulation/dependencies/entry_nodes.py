@@ -57,11 +57,7 @@ def node_partitions(timeline: Timeline) -> list[Degradation]:
 
 def active_populations(model: Model) -> list[Population]:
     """Return the populations of *model* that send requests."""
-    return [
-        population
-        for population in model.populations
-        if population.rate or population.users or population.trace is not None
-    ]
+    return [users for users in model.populations if users.rate or users.users or users.trace is not None]
 
 
 def entry_vertices(model: Model) -> list[Vertex]:
@@ -115,9 +111,8 @@ def _find_load_balancer(model: Model, cluster: Cluster, users: Population) -> tu
         if edge.health_check and users.edge in edge.nodes:
             return edge.health_check, edge.nodes
     called = (service for service in cluster.services if service.key in first_steps)
-    has_local_balancer = any(
-        service.type == "LoadBalancer" and service.external_traffic_policy == "Local" for service in called
-    )
+    balancers = (service for service in called if service.type == "LoadBalancer")
+    has_local_balancer = any(service.external_traffic_policy == "Local" for service in balancers)
     return (HealthCheck(), ()) if has_local_balancer and model.dns is None else None
 
 
@@ -226,14 +221,8 @@ class EntryNodes:
             hosts = sort_by_preference(np.array(rows), home_node, delays_s)
             from_s, nodes = first_healthy(hosts, *run_health_checks(check, self._times_s, ~self._unreachable[:, hosts]))
         else:
-            from_s, nodes = dns_answers(
-                self.model,
-                home_node,
-                names=self.timeline.node_names,
-                delays_s=delays_s,
-                down_s=self._times_s,
-                down=self._unreachable,
-            )
+            names, down_s, down = self.timeline.node_names, self._times_s, self._unreachable
+            from_s, nodes = dns_answers(self.model, home_node, names=names, delays_s=delays_s, down_s=down_s, down=down)
         return from_s, nodes, np.append(from_s[1:] + max_cached_s(self.model, state.cluster, users), np.inf)
 
     def _checks_local_pods(self, users: Population) -> bool:

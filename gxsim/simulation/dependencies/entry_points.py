@@ -44,22 +44,16 @@ class EntryPointFinder:
 
     def workloads(self, service: str) -> list[Vertex]:
         """Return the workloads behind *service*, except Jobs and CronJobs."""
-        return [
-            workload
-            for workload in self.graph.backends.get(service_vertex(service), ())
-            if workload.kind not in BATCH_KINDS
-        ]
+        backends = self.graph.backends.get(service_vertex(service), ())
+        return [workload for workload in backends if workload.kind not in BATCH_KINDS]
 
     def replicas(self, service: str) -> int:
         """Return the desired number of pods behind *service*. A DaemonSet or a bare pod counts as one."""
-        rows_by_workload = [
-            self.graph.workloads[workload] if workload.kind != "DaemonSet" else ()
-            for workload in self.workloads(service)
-        ]
-        return sum(
-            sum(self.state.owners[row].replicas for row in owner_rows) if owner_rows else 1
-            for owner_rows in rows_by_workload
-        )
+        count = 0
+        for workload in self.workloads(service):
+            rows = self.graph.workloads[workload] if workload.kind != "DaemonSet" else ()
+            count += sum(self.state.owners[row].replicas for row in rows) if rows else 1
+        return count
 
     def routed_entries(self) -> list[EntryPoint]:
         """Return an entry point for each route to a Service with pods. Idle Services get no requests."""
@@ -113,9 +107,8 @@ class EntryPointFinder:
     def _entry_for_route(self, backend: RouteBackend) -> EntryPoint:
         """Return the entry point for an Ingress or HTTPRoute *backend*, behind its most likely ingress controller."""
         proxy = self._proxies.find_proxy(backend)
-        return EntryPoint(
-            backend.service, f"{backend.kind} {backend.name}", proxy, self.products.get(proxy, ""), backend
-        )
+        why = f"{backend.kind} {backend.name}"
+        return EntryPoint(backend.service, why, proxy, self.products.get(proxy, ""), backend)
 
 
 def _is_for_users(service: Service) -> bool:

@@ -332,20 +332,15 @@ class Graph:
 
     def uses_cluster_dns(self, workload: Vertex) -> bool:
         """Return True if the pods of *workload* use cluster DNS to resolve the hosts that they call."""
-        return any(
-            dependency.target == DNS and dependency.kind == ANSWER for dependency in self.direct_dependencies(workload)
-        )
+        return any(edge.target == DNS and edge.kind == ANSWER for edge in self.direct_dependencies(workload))
 
     def initial_dns_dependency(self, workload: Vertex) -> Dependency | None:
         """Return the DNS dependency that applies to *workload* while none of its pods has an open connection.
 
         Return None if it does not use cluster DNS, or has no declared dependency on a Service or host.
         """
-        declared = (
-            d.target
-            for d in self.direct_dependencies(workload)
-            if d.origin in (FROM_MODEL, FROM_CHANNELS) and d.kind == ANSWER
-        )
+        serving = (edge for edge in self.direct_dependencies(workload) if edge.kind == ANSWER)
+        declared = (edge.target for edge in serving if edge.origin in (FROM_MODEL, FROM_CHANNELS))
         called = next((target for target in declared if target.kind in (SERVICE, *HOST_KINDS)), None)
         if called is None or not self.uses_cluster_dns(workload):
             return None

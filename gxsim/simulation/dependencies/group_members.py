@@ -86,11 +86,8 @@ def find_secondary_services(state: ClusterState, workloads: WorkloadIndex) -> di
         if store.standbys or member_count(state, store) > 1:
             services = by_namespace[state.owners[store.voters[0]].namespace]
             secondary |= _find_store_services(state, store, services, workloads.backends, by_owner)
-    return {
-        vertex: cover
-        for vertex, cover in secondary.items()
-        if by_namespace[vertex.namespace][vertex].type not in EXTERNAL_TYPES
-    }
+    external = {service.key for service in state.cluster.services if service.type in EXTERNAL_TYPES}
+    return {vertex: cover for vertex, cover in secondary.items() if vertex.key not in external}
 
 
 def _find_store_services(
@@ -158,6 +155,9 @@ def find_redundant_members(
     def is_sole_dependency(edge: Dependency) -> bool:
         return edge.as_serving_dependency().kind == ANSWER and not edge.group
 
+    def is_needed(edge: Dependency) -> bool:
+        return edge.source.kind == SERVICE or (edge.is_certain and is_sole_dependency(edge))
+
     called_alone = [
         edge.target
         for edge in (graph.dependencies if groups else ())
@@ -167,11 +167,7 @@ def find_redundant_members(
         and groups_by_workload.get(edge.source, set()).isdisjoint(groups[edge.target])
     ]
     # A member that is needed passes that on, as a peer does to its state database.
-    needed = set(
-        graph.with_dependencies(
-            called_alone, lambda edge: edge.source.kind == SERVICE or (edge.is_certain and is_sole_dependency(edge))
-        )
-    )
+    needed = set(graph.with_dependencies(called_alone, is_needed))
     return {service: its_groups for service, its_groups in groups.items() if service not in needed}
 
 

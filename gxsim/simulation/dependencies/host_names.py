@@ -140,9 +140,11 @@ def _hosts_in_setting(value: str, setting: str, words: str) -> Iterator[HostMent
     may_be_local = words in ("HOST", "HOSTNAME", "HOST_NAME")  # often the name of the program's own machine
     for match in matches:
         if match[2] or "/" not in match[0] or "." in match[1]:  # otherwise it is a path
-            yield HostMention(
-                match[1].lower(), int(match[2] or 0), setting, bool(match[2]) or (certain and not may_be_local)
-            )
+            yield _to_mention(match, setting, certain=bool(match[2]) or (certain and not may_be_local))
+
+
+def _to_mention(match: re.Match[str], setting: str, *, certain: bool) -> HostMention:
+    return HostMention(match[1].lower(), int(match[2] or 0), setting, certain)
 
 
 def _is_like_service(host: HostMention) -> bool:
@@ -175,12 +177,10 @@ def _hosts_in_line(line: str, setting: str) -> Iterator[HostMention]:
         line = _URL.sub(" ", line)
     for sign, pattern in ((".svc", _IN_CLUSTER), ("@tcp(", _GO_MYSQL), ("/dev/tcp/", _BASH_SOCKET), (":", _WITH_PORT)):
         for match in pattern.finditer(line) if sign in line else ():
-            yield HostMention(match[1].lower(), int(match[2] or 0), setting, pattern is not _WITH_PORT)
+            yield _to_mention(match, setting, certain=pattern is not _WITH_PORT)
     for sign, pattern in (("of ", _REPLICA_OF), ("oracle:", _ORACLE), (";", _SQL_SERVER)):
         for match in pattern.finditer(line) if sign in line else ():
-            yield HostMention(
-                match[1].lower(), int(match[2] or 0), setting, pattern is not _SQL_SERVER or bool(match[2])
-            )
+            yield _to_mention(match, setting, certain=pattern is not _SQL_SERVER or bool(match[2]))
     for match in _PROGRAM.finditer(line) if " " in line else ():
         names = _host_operands(match[2]) if match[1] else _HOST_OPTION.findall(match[2])
         yield from (HostMention(name.lower(), 0, setting) for name in names[:1])
@@ -210,4 +210,4 @@ def _hosts_in_urls(text: str, setting: str, *, certain: bool) -> Iterator[HostMe
         for part in (authority,) if is_clear else (authority, _AUTHORITY_END.split(rest.rpartition("@")[2])[0]):
             for entry in part.rpartition("@")[2].partition(";")[0].rstrip(")]}\\").split(","):
                 if address := _ADDRESS.fullmatch(entry):
-                    yield HostMention(address[1].lower(), int(address[2] or 0), setting, certain and is_clear)
+                    yield _to_mention(address, setting, certain=certain and is_clear)

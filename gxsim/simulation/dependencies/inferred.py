@@ -19,7 +19,6 @@ from gxsim.model.catalogue.software import Category, Datastore
 from gxsim.model.k8s.cluster import Cluster, Service
 from gxsim.model.k8s.network_policy import NAMESPACED, PodSelection, PolicyRule
 from gxsim.model.k8s.pod import PodTemplate
-from gxsim.model.spec.dependencies import ANSWER
 from gxsim.simulation.dependencies.cluster_dns_names import host_vertex
 from gxsim.simulation.dependencies.graph import INFERRED, SERVICE, Dependency, ListingFile, Vertex, service_vertex
 from gxsim.simulation.dependencies.references import START, ReferenceFinder
@@ -108,19 +107,14 @@ def _is_observer(workload: Vertex, workloads: WorkloadIndex) -> bool:
     return software.is_scraper or software.category in OBSERVERS
 
 
-def _build_edge(client: Vertex, service: Vertex, why: str) -> Dependency:
-    return Dependency(source=client, target=service, kind=ANSWER, origin=INFERRED, why=why)
-
-
 def infer_from_secrets(workloads: WorkloadIndex) -> Iterator[Dependency]:
     """Yield an edge from each workload that reads the Secret of an operator's datastore to its Service."""
     for client, templates in workloads.templates.items():
         for kind, reference, _ in find_references(templates[0].manifest.get("spec") or {}):
             secret = referenced_name(reference)
             if kind == "Secret" and (service := _find_service_of_secret(client.namespace, secret, workloads)):
-                yield _build_edge(
-                    client, service, f"reads Secret {secret}, which the operator of {service.name} creates"
-                )
+                why = f"reads Secret {secret}, which the operator of {service.name} creates"
+                yield Dependency(source=client, target=service, origin=INFERRED, why=why)
 
 
 def _find_service_of_secret(namespace: str, secret: str, workloads: WorkloadIndex) -> Vertex | None:
@@ -149,7 +143,7 @@ def _infer_from_policies(cluster: Cluster, workloads: WorkloadIndex) -> Iterator
                 if _names_port(rule, template, software.client_port) or (is_dedicated and not rule.ports):
                     why = f"{policy.title} admits it to port {software.client_port}"
                     for client in _find_single_clients(cluster, workloads, rule):
-                        yield _build_edge(client, service_vertex(service), why)
+                        yield Dependency(source=client, target=service_vertex(service), origin=INFERRED, why=why)
 
 
 def _names_port(rule: PolicyRule, template: PodTemplate, port: int) -> bool:

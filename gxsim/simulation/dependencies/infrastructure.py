@@ -43,6 +43,7 @@ from gxsim.simulation.dependencies.proxies import ProxyFinder
 from gxsim.simulation.dependencies.workloads import BATCH_KINDS, WorkloadIndex
 
 API_PATH = "/v2/"  # OCI Distribution Specification, "Endpoints"
+_indirect_edge = partial(Dependency, is_direct=False)  # the application does not open these connections itself
 
 
 def mesh_dependencies(cluster: Cluster, workloads: WorkloadIndex, *, has_dns: bool) -> Iterator[Dependency]:
@@ -75,9 +76,7 @@ def find_uninjected_pods(state: ClusterState, pods: Sequence[int], injector: Sta
 
 def _with_label(workloads: WorkloadIndex, label: tuple[str, str]) -> list[Vertex]:
     key, value = label
-    labelled = (
-        workload for workload, templates in workloads.templates.items() if templates[0].labels.get(key) == value
-    )
+    labelled = (workload for workload, pods in workloads.templates.items() if pods[0].labels.get(key) == value)
     return [workload for workload in labelled if workload.kind not in BATCH_KINDS]
 
 
@@ -111,25 +110,17 @@ def _can_skip_injection(
 
 def _sidecar_edge(mesh: MeshProxy, workload: Vertex, target: Vertex, group: str = "") -> Dependency:
     why = f"its {mesh.name} needs it to start"
-    return Dependency(
-        source=workload, target=target, kind=START, need=StartupNeed.MESH, why=why, group=group, is_direct=False
-    )
+    return _indirect_edge(source=workload, target=target, kind=START, need=StartupNeed.MESH, why=why, group=group)
 
 
 def _injection_edges(mesh: MeshProxy, workload: Vertex, injectors: Sequence[Vertex]) -> Iterator[Dependency]:
     """Yield the edges that put *workload* at risk while one of its pods lacks the sidecar."""
     sidecar = Vertex(SIDECAR, workload.namespace, workload.name)
     why = f"a pod started without its {mesh.name}"
-    yield Dependency(source=workload, target=sidecar, why=why, certain=False, is_direct=False)
+    yield _indirect_edge(source=workload, target=sidecar, why=why, certain=False)
     for injector in injectors:
-        yield Dependency(
-            source=sidecar,
-            target=injector,
-            kind=START,
-            need=StartupNeed.ADMISSION,
-            why="injects it into new pods",
-            is_direct=False,
-        )
+        why = "injects it into new pods"
+        yield _indirect_edge(source=sidecar, target=injector, kind=START, need=StartupNeed.ADMISSION, why=why)
 
 
 def registry_dependencies(
@@ -149,18 +140,11 @@ def registry_dependencies(
     for host, sources in pullers.items():
         registry = Vertex(REGISTRY, "", host)
         if needed := finder.find_needs(host):
-            yield from (Dependency(source=registry, target=target, why=why, is_direct=False) for target, why in needed)
+            yield from (_indirect_edge(source=registry, target=target, why=why) for target, why in needed)
             for source in sources:
-                if any((source, target) in excluded for target, _ in needed):
-                    continue
-                yield Dependency(
-                    source=source,
-                    target=registry,
-                    kind=START,
-                    need=StartupNeed.IMAGE,
-                    why="serves its image",
-                    is_direct=False,
-                )
+                if not any((source, target) in excluded for target, _ in needed):
+                    why = "serves its image"
+                    yield _indirect_edge(source=source, target=registry, kind=START, need=StartupNeed.IMAGE, why=why)
 
 
 class _RegistryFinder:
@@ -236,7 +220,7 @@ def nfs_dependencies(state: ClusterState, workloads: WorkloadIndex) -> Iterator[
         for host in hosts if workload.kind not in BATCH_KINDS else ():
             if server := find_server(host):
                 why = f"mounts an NFS export from {host}"
-                yield Dependency(source=workload, target=server, why=why, certain=False, is_direct=False)
+                yield _indirect_edge(source=workload, target=server, why=why, certain=False)
 
 
 def nfs_hosts(state: ClusterState, template: PodTemplate) -> Iterator[str]:
@@ -251,16 +235,9 @@ def nfs_hosts(state: ClusterState, template: PodTemplate) -> Iterator[str]:
         elif volume and not volume.is_new and "nfs" in volume.csi_driver:  # csi-driver-nfs, docs/driver-parameters.md
             yield str(((volume.spec.get("csi") or {}).get("volumeAttributes") or {}).get("server", ""))
         else:
-            classes = (
-                storage_class
-                for storage_class in state.cluster.storage_classes
-                if storage_class.name == pvc.storage_class
-            )
-            yield from (
-                storage_class.parameters.get("server", "")
-                for storage_class in classes
-                if "nfs" in storage_class.provisioner
-            )
+            for storage_class in state.cluster.storage_classes:
+                if storage_class.name == pvc.storage_class and "nfs" in storage_class.provisioner:
+                    yield storage_class.parameters.get("server", "")
 
 
 def find_server_in_cluster(cluster: Cluster, host: str) -> Vertex | None:
@@ -268,9 +245,7 @@ def find_server_in_cluster(cluster: Cluster, host: str) -> Vertex | None:
     if node := next((node for node in cluster.nodes if host in (node.name, *node.addresses)), None):
         return Vertex(NODE, "", node.name)
     named = parse_service_host(host)[0]
-    services = (
-        (service_vertex(candidate.key), candidate.cluster_ip)
-        for candidate in cluster.services
-        if host and candidate.selector
-    )
-    return next((service for service, address in services if service == named or address == host), None)
+    for service in cluster.services if host else ():
+        if service.selector and (service_vertex(service.key) == named or service.cluster_ip == host):
+            return service_vertex(service.key)
+    return None

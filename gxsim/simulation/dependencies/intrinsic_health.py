@@ -110,9 +110,8 @@ class IntrinsicHealth:
 
     def __call__(self, vertex: Vertex) -> StateSeries:
         if vertex not in self._cache:
-            compute = STATE_BY_KIND.get(
-                vertex.kind, IntrinsicHealth._workload_state if vertex in self.graph.workloads else None
-            )
+            default = IntrinsicHealth._workload_state if vertex in self.graph.workloads else None
+            compute = STATE_BY_KIND.get(vertex.kind, default)
             steps = compute(self, vertex) if compute else WORKING
             if vertex in self.over_quota_s:
                 steps = worst(steps, StateSeries.from_changes(np.array([self.over_quota_s[vertex]]), np.array([FAILS])))
@@ -458,9 +457,8 @@ class IntrinsicHealth:
     def _zone_state(self, zone: Vertex) -> StateSeries:
         """Return the state of the healthiest node of *zone*, but at least DEGRADED while any node is unhealthy."""
         times_s, states = self._align_nodes(zone)
-        return StateSeries.from_changes(
-            times_s, np.maximum(states.min(axis=0), np.minimum(states.max(axis=0), DEGRADED))
-        )
+        partly_down = np.minimum(states.max(axis=0), DEGRADED)
+        return StateSeries.from_changes(times_s, np.maximum(states.min(axis=0), partly_down))
 
     def _degradation_state(self, link: Vertex) -> StateSeries:
         """Return the state of a Link or SlowDisk during its fault: FAILS if that blocks all traffic, else DEGRADED."""
@@ -484,9 +482,8 @@ class IntrinsicHealth:
 
     @cached_property
     def _has_full_disk(self) -> bool:
-        return any(
-            self._full_disk_state(key[1]).states.any() for key in self.timeline.level_keys if key[0] == "writable"
-        )
+        nodes = (key[1] for key in self.timeline.level_keys if key[0] == "writable")
+        return any(self._full_disk_state(node).states.any() for node in nodes)
 
     def _write_state(self, pods: Sequence[int]) -> StateSeries:
         """Return DEGRADED while one of *pods* serves on a full disk and rejects or drops writes."""
@@ -495,9 +492,8 @@ class IntrinsicHealth:
             at_full = identify_datastore(state.template_of(pod)).at_full
             if at_full in ("refuses", "drops") and state.pod_node[pod] != PENDING:
                 disk = self._full_disk_state(state.nodes[state.pod_node[pod]].name)
-                times_s, states = align_series(
-                    [disk, StateSeries.from_changes(*self.timeline.changes("pod_serving").for_row(pod))]
-                )
+                serving = StateSeries.from_changes(*self.timeline.changes("pod_serving").for_row(pod))
+                times_s, states = align_series([disk, serving])
                 series.append(StateSeries.from_changes(times_s, np.where(states.all(axis=0), DEGRADED, WORKS)))
         return worst(*series)
 
@@ -524,10 +520,8 @@ class IntrinsicHealth:
         key = self._nodes_key(volume)
         if key not in self._all_down:
             times_s, states = self._align_nodes(volume)
-            is_down = (states == FAILS).all(axis=0)
-            self._all_down[key] = (
-                StateSeries.from_changes(times_s, np.where(is_down, FAILS, WORKS)) if is_down.any() else WORKING
-            )
+            down = np.where((states == FAILS).all(axis=0), FAILS, WORKS)
+            self._all_down[key] = StateSeries.from_changes(times_s, down) if down.any() else WORKING
         return self._all_down[key]
 
     def full_pvc_state(self, volume: Vertex) -> StateSeries:
@@ -572,6 +566,5 @@ def _state_from_counts(times_s: NDArray, counts: NDArray, needed: int) -> StateS
     """Return FAILS while *counts* is below *needed*, and DEGRADED while it is below its initial value."""
     if len(counts) == 1 and counts[0] >= needed:
         return WORKING
-    return StateSeries.from_changes(
-        times_s, np.where(counts < needed, FAILS, np.where(counts < counts[0], DEGRADED, WORKS))
-    )
+    while_up = np.where(counts < counts[0], DEGRADED, WORKS)
+    return StateSeries.from_changes(times_s, np.where(counts < needed, FAILS, while_up))

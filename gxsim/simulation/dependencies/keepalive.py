@@ -98,9 +98,8 @@ def add_dns_connection_failures(
         return states
     for lookup in filter(None, map(states.graph.initial_dns_dependency, states.graph.workloads)):
         pods = intrinsic.pods(lookup.source)
-        failed_lookups[lookup] = _all_disconnected_state(
-            intrinsic, pods, [_disconnected_state(intrinsic, pod=p, step=None, dns=dns) for p in pods]
-        )
+        gaps = [_disconnected_state(intrinsic, pod=pod, step=None, dns=dns) for pod in pods]
+        failed_lookups[lookup] = _all_disconnected_state(intrinsic, pods, gaps)
     failed_lookups |= _failed_path_lookups(states.graph, intrinsic, model, dns) if model else {}
     failed_lookups = {dependency: steps for dependency, steps in failed_lookups.items() if steps.states.any()}
     return _StatesWithLookups(states, failed_lookups) if failed_lookups else states
@@ -137,15 +136,12 @@ def _all_disconnected_state(
     if all(gap is WORKING for gap in gaps):
         return WORKING
     times_s, _, change = intrinsic.serving_changes
-    serving = [
-        StateSeries.from_changes(times_s[points], change[points] > 0)
-        for points in (intrinsic.change_indices([pod]) for pod in pods)
-    ]
+    points_by_pod = (intrinsic.change_indices([pod]) for pod in pods)
+    serving = [StateSeries.from_changes(times_s[points], change[points] > 0) for points in points_by_pod]
     grid_s, states = align_series([*gaps, *serving])
     is_disconnected, is_serving = states[: len(pods)] == FAILS, states[len(pods) :] > 0
-    return StateSeries.from_changes(
-        grid_s, np.where(is_serving.any(axis=0) & (is_disconnected | ~is_serving).all(axis=0), FAILS, WORKS)
-    )
+    is_down = is_serving.any(axis=0) & (is_disconnected | ~is_serving).all(axis=0)
+    return StateSeries.from_changes(grid_s, np.where(is_down, FAILS, WORKS))
 
 
 class _StatesWithLookups(PropagatedStates):
@@ -153,11 +149,8 @@ class _StatesWithLookups(PropagatedStates):
 
     def __init__(self, states: PropagatedStates, failed_lookups: Mapping[Dependency, StateSeries]):
         self.failed_lookups = failed_lookups
-        super().__init__(
-            states.graph, states.intrinsic, [*states.dependencies, *failed_lookups], states.cuts, states.caps
-        )
+        dependencies = [*states.dependencies, *failed_lookups]
+        super().__init__(states.graph, states.intrinsic, dependencies, states.cuts, states.caps)
 
     def target_state(self, dependency: Dependency) -> StateSeries:
-        return (
-            self.failed_lookups[dependency] if dependency in self.failed_lookups else super().target_state(dependency)
-        )
+        return self.failed_lookups.get(dependency) or super().target_state(dependency)

@@ -15,7 +15,7 @@ from gxsim.kube.state.selection import pods_on_unknown_nodes, workloads_without_
 from gxsim.model.base.table import SOONEST_S
 from gxsim.simulation.dependencies import graph
 from gxsim.simulation.dependencies.crash_backoff import CrashBackoffs
-from gxsim.simulation.dependencies.detection import Detection, find_margin_s, list_detections
+from gxsim.simulation.dependencies.detection import find_margin_s, list_detections
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE, Vertex, group_vertex
 from gxsim.simulation.dependencies.health import Health, HealthInterval
 from gxsim.simulation.dependencies.intrinsic_health import Votes
@@ -143,16 +143,12 @@ def find_outages(
         if outage and (include_preexisting or not outage.is_preexisting):
             outages.append(outage)
     if outages and (detections := list_detections(health.timeline)):
-        outages = [_with_detection_margin(outage, detections, health) for outage in outages]
+        margin_s = partial(find_margin_s, detections=detections, control_plane=health.model.control_plane)
+        outages = [replace(outage, detection_margin_s=margin_s(outage.intervals)) for outage in outages]
     if outages and include_at_risk:
         backoffs = CrashBackoffs(health, from_s)
         outages = [_with_crash_backoff(outage, backoffs) for outage in outages]
     return sorted(outages, key=lambda outage: (not outage.is_certain, -outage.downtime_s, outage.vertex))
-
-
-def _with_detection_margin(outage: Outage, detections: Sequence[Detection], health: Health) -> Outage:
-    margin_s = find_margin_s(outage.intervals, detections, health.model.control_plane)
-    return replace(outage, detection_margin_s=margin_s)
 
 
 def _with_crash_backoff(outage: Outage, backoffs: CrashBackoffs) -> Outage:
@@ -193,9 +189,8 @@ def called_or_dependent(health: Health, among: Iterable[Vertex] | None = None) -
     """
     for vertex in filterfalse(health.graph.internal.__contains__, health.graph.vertices if among is None else among):
         is_unselected = vertex in health.graph.workloads and not health.graph.services_selecting(vertex)
-        if vertex.kind in CALLED_KINDS or (
-            is_unselected and health.states.from_dependencies(vertex).worst_state >= MAY_FAIL
-        ):
+        may_lose_dependency = is_unselected and health.states.from_dependencies(vertex).worst_state >= MAY_FAIL
+        if vertex.kind in CALLED_KINDS or may_lose_dependency:
             yield vertex
 
 

@@ -110,12 +110,10 @@ class PartitionReachability:
 
     def __init__(self, intrinsic: IntrinsicHealth, cut: Degradation):
         self.own, self.cut = intrinsic, cut
-        self._span = _SampledPeriod(
-            intrinsic, cut.begin_s, cut.end_s, [intrinsic.timeline.changes("pod_serving").times_s]
-        )
-        self._reach = Reachability(
-            intrinsic.graph, PartitionBarrier(cut), self._span.moments, intrinsic.graph.workloads
-        )
+        changes_s = intrinsic.timeline.changes("pod_serving").times_s
+        self._span = _SampledPeriod(intrinsic, cut.begin_s, cut.end_s, [changes_s])
+        graph = intrinsic.graph
+        self._reach = Reachability(graph, PartitionBarrier(cut), self._span.moments, graph.workloads)
 
     def blocked_state(self, callers: Sequence[int], dependency: Dependency, *, directly: bool = False) -> StateSeries:
         """Return a state that fails while the partition blocks all serving *callers* (pod rows) from *dependency*.
@@ -137,29 +135,20 @@ class PolicyReachability:
         self, intrinsic: IntrinsicHealth, calls: Connections, period: PolicyPeriod, deniable: Collection[Dependency]
     ):
         self.own, self.calls, self._policies = intrinsic, calls, period.policies
-        self._affected = dict.fromkeys(intrinsic.graph.with_dependents(dependency.source for dependency in deniable))
-        self._dependencies = [
-            edge
-            for source in self._affected
-            for edge in intrinsic.graph.direct_dependencies(source)
-            if calls.callers(edge)
-        ]
-        ends = {
-            end
-            for edge in self._dependencies
-            for end in (*calls.callers(edge), intrinsic.graph.resolve_target(edge)[0])
-        }
+        graph = intrinsic.graph
+        affected = graph.with_dependents(dependency.source for dependency in deniable)
+        edges = (*graph.direct_dependencies(source) for source in affected)
+        self._dependencies = list(filter(calls.callers, edges))
+        ends = {*(*calls.callers(edge), graph.resolve_target(edge)[0]) for edge in self._dependencies}
         pods = [pod for end in ends for pod in intrinsic.pods(end)]
         changes = map(intrinsic.timeline.changes, ("pod_serving", "pod_endpoint", "pod_terminating", "pod_node"))
         changes_s = [change.times_s[np.isin(change.rows, pods)] for change in changes]
         self._span = _SampledPeriod(intrinsic, period.from_s, period.to_s, changes_s)
         moments = self._span.moments._replace(listed=self._listed)
-        workloads = [vertex for vertex in self._affected if vertex in intrinsic.graph.workloads]
+        workloads = [vertex for vertex in affected if vertex in graph.workloads]
         self._firewall = PolicyBarrier(calls, period.policies, deniable)
-        self._reach = Reachability(intrinsic.graph, self._firewall, moments, workloads)
-        self._pessimistic_reach = Reachability(
-            intrinsic.graph, self._firewall._replace(threshold=MAY_FAIL), moments, ()
-        )
+        self._reach = Reachability(graph, self._firewall, moments, workloads)
+        self._pessimistic_reach = Reachability(graph, self._firewall._replace(threshold=MAY_FAIL), moments, ())
 
     def blocked_dependencies(self) -> Iterator[tuple[Dependency, BlockedDependency]]:
         """Yield the dependencies that the policies deny, may deny or partly deny at some time."""
@@ -175,10 +164,8 @@ class PolicyReachability:
                 states = np.where(self._reach.blocks_all(*callers), FAILS, directly)
                 states[self._is_preexisting(dependency, states)] = WORKS
                 if states.any():
-                    yield (
-                        dependency,
-                        BlockedDependency(self, caller, self._span.to_series(states), self._span.to_series(directly)),
-                    )
+                    steps, direct_steps = self._span.to_series(states), self._span.to_series(directly)
+                    yield dependency, BlockedDependency(self, caller, steps, direct_steps)
 
     def find_denial(self, dependency: Dependency, caller: Vertex, time_s: float) -> DeniedDependency | None:
         """Describe the policy that blocks *caller* from the target of *dependency* at *time_s*; None if none does."""
@@ -251,9 +238,8 @@ def find_blocked_by_policies(
     deniable = _find_deniable(intrinsic, model, denials)
     for period in denials.periods if deniable else ():
         if period.policies:
-            yield from PolicyReachability(
-                intrinsic, Connections(intrinsic.state, intrinsic.graph, model, period), period, deniable
-            ).blocked_dependencies()
+            calls = Connections(intrinsic.state, intrinsic.graph, model, period)
+            yield from PolicyReachability(intrinsic, calls, period, deniable).blocked_dependencies()
 
 
 def _find_deniable(intrinsic: IntrinsicHealth, model: Model, denials: PolicyDenials) -> frozenset[Dependency]:
@@ -294,11 +280,11 @@ def path_state_caps(intrinsic: IntrinsicHealth) -> dict[Vertex, StateSeries]:
     if not any(cut.is_partial for cut in intrinsic.timeline.degradations):
         return {}
     far_side = PropagatedStates(intrinsic.graph, lambda vertex: _far_side_state(intrinsic, vertex))
-    caps = {path: far_side.overall(path) for path in intrinsic.graph.vertices_by_kind(PATH)}
-    return {
-        path: StateSeries.from_changes(s.times_s, np.where(s.states == FAILS, FAILS, MAY_FAIL))
-        for path, s in caps.items()
-    }
+    caps = {}
+    for path in intrinsic.graph.vertices_by_kind(PATH):
+        times_s, states = far_side.overall(path)
+        caps[path] = StateSeries.from_changes(times_s, np.where(states == FAILS, FAILS, MAY_FAIL))
+    return caps
 
 
 def _far_side_state(intrinsic: IntrinsicHealth, vertex: Vertex) -> StateSeries:
@@ -327,8 +313,7 @@ def _far_side_node_state(intrinsic: IntrinsicHealth, node: str) -> StateSeries:
     """Return a state that works only while *node* is cut off from the control plane but not from users."""
     times_s, cut_off = intrinsic.timeline.levels("cut_off", node)
     row = intrinsic.state.node_index.get(node)
-    isolations = (
-        cut for cut in intrinsic.timeline.degradations if cut.severs and cut.far is None and row in cut.near.nodes
-    )
+    cuts = (cut for cut in intrinsic.timeline.degradations if cut.severs)
+    isolations = (cut for cut in cuts if cut.far is None and row in cut.near.nodes)
     partitioned = StateSeries.from_changes(np.append(0.0, times_s), np.where(np.append(0.0, cut_off) > 0, WORKS, FAILS))
     return worst(partitioned, *(state_during(cut.begin_s, cut.end_s, FAILS) for cut in isolations))

@@ -199,10 +199,5 @@ def _workload_edges(model: Model, workload: Vertex, step: str, paths: Sequence[P
             group=f"paths through {step}" if is_enough and other in awaited else "",
         )
     for other in always if not direct.keys() & always else ():
-        yield Dependency(
-            source=workload,
-            target=_step_vertex(model, other),
-            origin=FROM_PATHS,
-            why="on all of its paths",
-            is_direct=False,
-        )
+        target = _step_vertex(model, other)
+        yield Dependency(source=workload, target=target, origin=FROM_PATHS, why="on all of its paths", is_direct=False)

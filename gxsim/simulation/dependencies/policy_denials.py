@@ -268,9 +268,8 @@ def find_denied_connections(
     node.
     """
     state = timeline.state
-    for callers, targets in product(
-        _group_equivalent_pods(timeline, link.callers), _group_equivalent_pods(timeline, link.targets)
-    ):
+    sides = _group_equivalent_pods(timeline, link.callers), _group_equivalent_pods(timeline, link.targets)
+    for callers, targets in product(*sides):
         if periods := clip_denials(denials.between(callers[0], targets[-1], *link.port), link.from_s, link.to_s):
             source, target = pod_workload_key(state, callers[0]), pod_workload_key(state, targets[-1])
             for denial in clip_to_scheduled_pods(timeline, periods, callers, targets):

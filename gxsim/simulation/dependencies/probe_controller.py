@@ -94,12 +94,11 @@ class ProbeController:
         """Index the dependencies that affect pods, and everything that decides whether their targets fail."""
         self.graph = graph
         self._pod_dependencies = group_by(graph.dependencies_affecting_pods, lambda dependency: dependency.source)
-        self._lagging = [d for edges in self._pod_dependencies.values() for d in edges if d.older_than_s is not None]
+        on_pods = [*edges for edges in self._pod_dependencies.values()]
+        self._lagging = [d for d in on_pods if d.older_than_s is not None]
         self._seen = (-1, -1, b"", -1)
         self._webhooks = graph.webhook_dependencies
-        self._watched = dict.fromkeys(
-            d.target for edges in (*self._pod_dependencies.values(), self._webhooks) for d in edges
-        )
+        self._watched = dict.fromkeys(d.target for d in (*on_pods, *self._webhooks))
         self._registries = graph.vertices_by_kind(REGISTRY)
         self._watched |= dict.fromkeys(self._registries)
         self._transitive = list[Dependency]()
@@ -107,21 +106,17 @@ class ProbeController:
         if not (self._watched or self._pod_dependencies):
             return
         self._first_lookups = [lookup for vertex in self._watched if (lookup := graph.initial_dns_dependency(vertex))]
-        probing = [
-            d.source for edges in self._pod_dependencies.values() for d in edges if d.kind != START and d.is_certain
-        ]
-        self._dns_clients = dict.fromkeys(
-            [*filter(graph.uses_cluster_dns, probing), *(d.source for d in self._first_lookups)]
-        )
+        probing = [d.source for d in on_pods if d.kind != START and d.is_certain]
+        self._dns_clients = dict.fromkeys(filter(graph.uses_cluster_dns, probing))
+        self._dns_clients |= dict.fromkeys(d.source for d in self._first_lookups)
         if self._dns_clients and DNS not in self._watched:
             self._watched[DNS] = None
             self._watch_transitive([DNS])
-        self._names_pods = any(d.pods for edges in (*self._pod_dependencies.values(), self._transitive) for d in edges)
+        self._names_pods = any(d.pods for d in (*on_pods, *self._transitive))
         self._services = {service.key: service for service in state.cluster.services}
         self._groups = {group_vertex(group.name): group for group in voting_groups(state, self.model)}
-        self._stores = {
-            group_vertex(store.name): store for store in (find_quorum_stores(state) if self._watched else ())
-        }
+        stores = find_quorum_stores(state) if self._watched else ()
+        self._stores = {group_vertex(store.name): store for store in stores}
         self._has_selector = {key for key, service in self._services.items() if service.selector is not None}
         self._by_owner, self._workload_pods = graph.workloads_by_owner, defaultdict[Vertex, list[int]](list)
         self._pods: dict[Vertex, Pods] = {}
@@ -139,16 +134,14 @@ class ProbeController:
         self._blocked, self._reaches = list[Dependency](), list[Reachability]()
         self._states, self._failed = PropagatedStates(graph, lambda _: WORKING, ()), dict[Vertex, bool]()
         self._last_check: tuple[object, int] = None, 0  # the inputs shared by all pods, and the length of ``touched``
-        self._isolated_members: dict[
-            Vertex, frozenset[int]
-        ] = {}  # members that policies cut off from the largest part of a group
+        # members that policies cut off from the largest part of a group
+        self._isolated_members: dict[Vertex, frozenset[int]] = {}
         self._isolation_keys: dict[Vertex, list[bytes]] = {}  # the pods, nodes and start times behind that result
         deniable, watching = graph.restrictions.deniable, {*self._watched, *self._pod_dependencies}
         self._firewall: PolicyBarrier | None = None
         if any(d.source in watching or d.source.kind == WEBHOOK for d in deniable):
-            self._firewall = PolicyBarrier(
-                Connections(state, graph, self.model), get_network_policies(state.cluster), deniable
-            )
+            calls = Connections(state, graph, self.model)
+            self._firewall = PolicyBarrier(calls, get_network_policies(state.cluster), deniable)
 
     def _watch_transitive(self, waiting: list[Vertex]) -> None:
         """Also watch the transitive, certain dependencies of the vertices in *waiting*."""
@@ -283,12 +276,9 @@ class ProbeController:
         lags, present = self.lags, set[tuple[Dependency, int]]()
         for dependency in self._lagging:
             if dependency.target in self._ages_s:
-                stages = pipeline_stages(self.graph.direct_dependencies(dependency.target), self._states, now)
-                since_s = {
-                    EVERY_POD: lags.update_projection(
-                        dependency.target, stages, now, age_s=self._ages_s[dependency.target]
-                    )
-                }
+                projection = dependency.target
+                stages = pipeline_stages(self.graph.direct_dependencies(projection), self._states, now)
+                since_s = {EVERY_POD: lags.update_projection(projection, stages, now, age_s=self._ages_s[projection])}
             else:
                 pods = self._pods[dependency.source]
                 scheduled = pods[state.pod_exists[pods] & (state.pod_node[pods] != PENDING)].tolist()
@@ -324,9 +314,8 @@ class ProbeController:
             if key != self._isolation_keys.get(group):
                 self._isolation_keys[group] = key
                 update_dns_denials(state, pods.tolist(), now)
-                self._isolated_members[group] = find_isolated_members(
-                    state, pods[serving[pods]].tolist(), self._groups.get(group)
-                )
+                members = pods[serving[pods]].tolist()
+                self._isolated_members[group] = find_isolated_members(state, members, self._groups.get(group))
 
     def _update_disconnected(self, state: ClusterState, now: float) -> None:
         """Update the set of pods without open connections. Pods that run at time 0 are connected."""
@@ -383,10 +372,9 @@ class ProbeController:
         if vertex in self._groups:
             group = self._groups[vertex]
             up, voters = count_members_up(state, group)
+            lacks_quorum = bool(voters > 0 and up - isolated < majority(voters))
             has_timers = group in self.model.consensus_groups
-            return bool(voters > 0 and up - isolated < majority(voters)) or (
-                has_timers and is_too_slow(state, group, now)
-            )
+            return lacks_quorum or (has_timers and is_too_slow(state, group, now))
         if vertex in self._stores:  # members waiting for quorum are not Ready, but they vote
             return bool(serving[pods].sum() - isolated < count_required(state, self._stores[vertex]))
         if vertex in self.graph.workloads and vertex.kind not in BATCH_KINDS:
@@ -418,9 +406,8 @@ class ProbeController:
             unmet = [] if is_node_down else list(self._unmet(state, pod, dependencies, serving, now))
             waits = [_wait_kind(dependency) for dependency in unmet if dependency.blocks_startup]
             kinds = {dependency.kind for dependency in unmet}
-            changed |= state.set_unmet_dependencies(
-                pod, UnmetDependencies(max(waits, default=NO_WAIT), READY in kinds, ALIVE in kinds), now
-            )
+            lacks = UnmetDependencies(max(waits, default=NO_WAIT), READY in kinds, ALIVE in kinds)
+            changed |= state.set_unmet_dependencies(pod, lacks, now)
             exits = [(now + d.ends_after_s, d.target.title) for d in unmet if d.ends_after_s is not None]
             if exits and state.pod_running[pod]:
                 self.pending_exits.setdefault(pod, min(exits))
@@ -442,9 +429,8 @@ class ProbeController:
         self, state: ClusterState, pod: int, dependency: Dependency, serving: NDArray[np.bool_]
     ) -> bool:
         """Return True if *pod* cannot reach the target of *dependency*, or needs DNS and cannot reach that."""
-        if pod in self._isolated_members.get(dependency.target, ()) or self._lacks_named_pods(
-            state, dependency, serving
-        ):
+        is_isolated = pod in self._isolated_members.get(dependency.target, ())
+        if is_isolated or self._lacks_named_pods(state, dependency, serving):
             return True
         required = [dependency]
         uses_dns = dependency.source in self._dns_clients and dependency.target.kind in (SERVICE, *HOST_KINDS)
@@ -462,9 +448,8 @@ class ProbeController:
 
     def _is_cut(self, pod: int, dependency: Dependency) -> bool:
         """Return True if a partial partition or a policy blocks *pod* from the target of *dependency*."""
-        return not all(
-            reach.can_reach(reach.moments.locations(np.array([pod])), dependency).all() for reach in self._reaches
-        )
+        pods = np.array([pod])
+        return not all(reach.can_reach(reach.moments.locations(pods), dependency).all() for reach in self._reaches)
 
     def _is_webhook_denied(self, state: ClusterState, webhook: Dependency) -> bool:
         """Return True if policies block all API servers from the Service of *webhook*."""
@@ -530,15 +515,8 @@ class ProbeController:
         for pod in due:
             _, lacking = self.pending_exits.pop(pod)
             if state.pod_running[pod]:
-                state.emit(
-                    Event(
-                        now,
-                        "Pod",
-                        state.pod_key(pod),
-                        DEPENDENCY_LOST,
-                        f"Container exited because {lacking} is unavailable",
-                    )
-                )
+                message = f"Container exited because {lacking} is unavailable"
+                state.emit(Event(now, "Pod", state.pod_key(pod), DEPENDENCY_LOST, message))
                 state.crash(pod)
         return bool(due)
 

@@ -30,6 +30,7 @@ from gxsim.simulation.dependencies.graph import (
 STATES = ("works", "degraded", "may fail", "fails")
 WORKS, DEGRADED, MAY_FAIL, FAILS = range(4)  # indices into STATES; higher is worse
 PROPAGATING = (ANSWER, DEGRADES, ASYNCHRONOUS)  # dependency kinds; those that affect pods are simulated instead
+_UNSELECTABLE_KINDS = frozenset({SERVICE, GROUP, LEADER_LOCK, NODE, *HOST_KINDS})  # a Service's other targets
 MAX_VISITS = 64  # per vertex; states only get worse, so a few visits settle any cycle
 
 
@@ -299,13 +300,7 @@ class PropagatedStates:
 
 def is_selector(dependency: Dependency) -> bool:
     """Return True if *dependency* links a Service to a workload that it selects."""
-    return dependency.source.kind == SERVICE and dependency.target.kind not in (
-        SERVICE,
-        GROUP,
-        LEADER_LOCK,
-        NODE,
-        *HOST_KINDS,
-    )
+    return dependency.source.kind == SERVICE and dependency.target.kind not in _UNSELECTABLE_KINDS
 
 
 def propagate_failure(
@@ -318,25 +313,17 @@ def propagate_failure(
     no fallback. The dependencies in *cut* also lose their targets. The vertices in *down* have failed earlier.
     """
     failed = set(vertices)
-    failed |= {
-        service
-        for vertex in failed
-        for service in graph.services_selecting(vertex)
-        if failed >= {*graph.backends[service]}
-    }
-    return _solve_steady_state(
-        graph, graph.with_dependents([*failed, *(dependency.source for dependency in cut)]), failed, cut=cut, down=down
-    )
+    selecting = {*graph.services_selecting(vertex) for vertex in failed}
+    failed |= {service for service in selecting if failed.issuperset(graph.backends[service])}
+    concerned = graph.with_dependents([*failed, *(dependency.source for dependency in cut)])
+    return _solve_steady_state(graph, concerned, failed, cut=cut, down=down)
 
 
 def find_down_by_policy(graph: Graph) -> list[Vertex]:
     """Return the vertices that are down from the start because NetworkPolicies deny a declared dependency."""
     sources = (d.source for d, denial in graph.restrictions.denied.items() if denial.state == FAILS and d.is_certain)
-    return [
-        vertex
-        for vertex, state in _solve_steady_state(graph, graph.with_dependents(sources), set()).items()
-        if state == FAILS
-    ]
+    states = _solve_steady_state(graph, graph.with_dependents(sources), set())
+    return [vertex for vertex, state in states.items() if state == FAILS]
 
 
 def _solve_steady_state(
@@ -352,18 +339,12 @@ def _solve_steady_state(
     The dependencies in *cut* lose their targets at the same time. The vertices in *down* have failed earlier.
     """
     fails_later = StateSeries(np.array([0.0, 1.0]), np.array([WORKS, FAILS]))
-    edges = [
-        dependency.as_serving_dependency() for vertex in concerned for dependency in graph.direct_dependencies(vertex)
-    ]
-    cuts = {
-        dependency.as_serving_dependency(): fails_later
-        for dependency, denial in graph.restrictions.denied.items()
-        if (
-            dependency.is_certain
-            if denial.state == FAILS
-            else denial.reachable_backends and failed.issuperset(denial.reachable_backends)
-        )
-    }
+    edges = [edge.as_serving_dependency() for vertex in concerned for edge in graph.direct_dependencies(vertex)]
+    cuts = {}
+    for dependency, denial in graph.restrictions.denied.items():
+        loses_last_backend = bool(denial.reachable_backends) and failed.issuperset(denial.reachable_backends)
+        if dependency.is_certain if denial.state == FAILS else loses_last_backend:
+            cuts[dependency.as_serving_dependency()] = fails_later
     cuts |= {dependency.as_serving_dependency(): fails_later for dependency in cut}
 
     def intrinsic_state(vertex: Vertex) -> StateSeries:

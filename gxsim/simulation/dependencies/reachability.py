@@ -97,16 +97,14 @@ class PolicyBarrier(NamedTuple):
     def passes(self, callers: ProcessLocations, called: ProcessLocations, dependency: Dependency) -> Mask:
         if not self._applies_to(dependency):
             return np.ones((len(callers.pod), len(called.pod)), bool)
-        return (
-            self.calls.state_matrix(self.policies, dependency, self.ends(callers), self.ends(called)) < self.threshold
-        )
+        states = self.calls.state_matrix(self.policies, dependency, self.ends(callers), self.ends(called))
+        return states < self.threshold
 
     def passes_out(self, callers: ProcessLocations, dependency: Dependency) -> Mask | None:
         if not self._applies_to(dependency) or not (hosts := self.calls.external_targets(dependency)):
             return None
-        return (
-            self.calls.state_matrix(self.policies, dependency, self.ends(callers), hosts).min(axis=1) < self.threshold
-        )
+        states = self.calls.state_matrix(self.policies, dependency, self.ends(callers), hosts)
+        return states.min(axis=1) < self.threshold
 
     def _applies_to(self, dependency: Dependency) -> bool:
         return dependency.target == DNS or dependency in self.deniable

@@ -148,11 +148,8 @@ class ReferenceFinder:
 
     def _with_optional_backends(self, references: list[Reference]) -> list[Reference]:
         """Return the *references* of one container. If it routes to several named backends, it outlives each."""
-        backends = [
-            reference
-            for reference in references
-            if reference.kind == ANSWER and _NAMED_BACKEND.search(self._normalized_name(reference.setting))
-        ]
+        calls = (reference for reference in references if reference.kind == ANSWER)
+        backends = [call for call in calls if _NAMED_BACKEND.search(self._normalized_name(call.setting))]
         if len({reference.name for reference in backends}) < 2:
             return references
         return [replace(reference, kind=DEGRADES) if reference in backends else reference for reference in references]
@@ -262,30 +259,20 @@ class ReferenceFinder:
         if service is None and not host.certain:
             return
         ports = {host.port} if host.port or service is None else {port.port for port in service.ports}
-        is_telemetry = not TELEMETRY_PORTS.isdisjoint(ports) or _TELEMETRY_SETTING.search(
-            self._normalized_name(host.setting)
-        )
-        if is_telemetry:
+        words = self._normalized_name(host.setting)
+        if not TELEMETRY_PORTS.isdisjoint(ports) or _TELEMETRY_SETTING.search(words):
             kind = TELEMETRY
         else:
-            kind = DEGRADES if GOSSIP_SEED in self._normalized_name(host.setting) else ANSWER
+            kind = DEGRADES if GOSSIP_SEED in words else ANSWER
         if service is None:
             if host.name != "kubernetes" and not host.name.startswith("kubernetes.default"):
                 yield Reference("", host.name, kind, why, setting)
         elif not service.selects(template) and (service.namespace, service.name) != _API:
             # Without a cluster IP, a caller names the pod's port.
             is_routed = _has_cluster_ip(host, service)
-            port = next(
-                (
-                    service_port.port
-                    for service_port in service.ports
-                    if host.port == (service_port.port if is_routed else service_port.target_port)
-                ),
-                0,
-            )
-            yield Reference(
-                service.namespace, service.name, kind, why, setting, pods=_named_pods(host, service), port=port
-            )
+            called = (p.port for p in service.ports if host.port == (p.port if is_routed else p.target_port))
+            pods, port = _named_pods(host, service), next(called, 0)
+            yield Reference(service.namespace, service.name, kind, why, setting, pods=pods, port=port)
 
     def resolve_service(self, host: HostMention, namespace: str) -> Service | None:
         """Return the Service that *host* resolves to for pods in *namespace*, or None.
@@ -399,9 +386,8 @@ def _deduplicate(references: Sequence[Reference]) -> list[Reference]:
         ):
             first[key] = reference
         elif first[key].pods and not reference.guess and reference.kind != TELEMETRY:
-            first[key] = replace(
-                first[key], pods=tuple(dict.fromkeys(first[key].pods + reference.pods)) if reference.pods else ()
-            )
+            pods = tuple(dict.fromkeys(first[key].pods + reference.pods)) if reference.pods else ()
+            first[key] = replace(first[key], pods=pods)
         if first[key].listed_services and reference.setting not in ("", first[key].setting):
             first[key] = replace(first[key], listed_services=0)  # it does not rest on that list alone
     return list(first.values())

@@ -155,22 +155,20 @@ class RootCauseFinder:
             cause = next((c for c in causes if c.vertex not in seen or not c.dependency), None)
             del chain[len(choices) - 1 :]
             if cause is None:
-                last = choices.pop()
+                choices.pop()
                 continue
-            steps = self.states.overall(vertex)
-            chain.append(
-                CausalStep(vertex, int(steps.at(time_s)), steps.since_s(time_s), cause.reason, cause.dependency)
-            )
+            chain.append(self._build_step(vertex, time_s, cause.reason, cause.dependency))
             if cause.last:
                 return [*chain, cause.last]
             if cause.vertex is None or cause.vertex in seen:
                 return chain
             seen.add(cause.vertex)
             choices.append((cause.vertex, cause.time_s, self._causes(cause.vertex, cause.time_s)))
-        steps = self.states.overall(last[0])
-        return [
-            CausalStep(last[0], int(steps.at(last[1])), steps.since_s(last[1]), Reason(ReasonCode.DEPENDENCY_CYCLE))
-        ]
+        return [self._build_step(vertex, time_s, Reason(ReasonCode.DEPENDENCY_CYCLE))]
+
+    def _build_step(self, vertex: Vertex, time_s: float, reason: Reason, edge: Dependency | None = None) -> CausalStep:
+        steps = self.states.overall(vertex)
+        return CausalStep(vertex, int(steps.at(time_s)), steps.since_s(time_s), reason, edge)
 
     def dependency_chain(self, dependency: Dependency, time_s: float) -> list[CausalStep]:
         """Return the steps from the source of *dependency* to the root cause of why it is unmet at *time_s*.
@@ -195,11 +193,10 @@ class RootCauseFinder:
         time_s = max(chain[-2].since_s, chain[-1].since_s)
         if (block := self.health.find_block(dependency, time_s)) is None or block.directly.at(time_s) != FAILS:
             return ""
-        target = (
-            f"a quorum of {dependency.target.key}" if dependency.target.kind == GROUP else TITLES.get(dependency.target)
-        )
+        key = dependency.target.key
+        target = f"a quorum of {key}" if dependency.target.kind == GROUP else TITLES.get(dependency.target, key)
         noun = "fault" if root_cause.kind == LINK else "NetworkPolicy"
-        return f"{noun} {root_cause.key} blocks {block.caller.key} from reaching {target or dependency.target.key}"
+        return f"{noun} {root_cause.key} blocks {block.caller.key} from reaching {target}"
 
     def dependency_stop_reason(self, pods: Sequence[int], time_s: float) -> Reason | None:
         """Return the dependency failure that stopped the last of *pods* to stop by *time_s*.
@@ -230,11 +227,8 @@ class RootCauseFinder:
         """
         intrinsic, dependency_state = self.intrinsic(vertex), int(self.states.from_dependencies(vertex).at(time_s))
         state = int(intrinsic.at(time_s))
-        if (
-            dependency_state > state
-            or dependency_state == state == DEGRADED
-            or (dependency_state == FAILS and vertex == CONTROL_PLANE)
-        ):
+        is_tie_for_dependency = dependency_state == state == DEGRADED
+        if dependency_state > state or is_tie_for_dependency or (dependency_state == FAILS and vertex == CONTROL_PLANE):
             yield from self._dependency_causes(vertex, time_s, dependency_state)
         if state >= dependency_state:
             cause = self._intrinsic_cause(vertex, intrinsic.since_s(time_s) if state else time_s, fails=state == FAILS)
@@ -251,11 +245,10 @@ class RootCauseFinder:
                 having_pods = [d for d in group if self.intrinsic(d.target).at(time_s) != FAILS] or group
                 failing += [d for d in having_pods if states.from_dependencies(d.target).at(time_s) >= state]
             else:
-                failing += [
-                    d
-                    for d in group
-                    if states.target_state(d).at(time_s) >= MAY_FAIL or self.health.find_block(d, time_s)
-                ]
+                for dependency in group:
+                    is_down = states.target_state(dependency).at(time_s) >= MAY_FAIL
+                    if is_down or self.health.find_block(dependency, time_s):
+                        failing.append(dependency)
         if len(failing) > 1:
             failing.sort(key=lambda dependency: self._rank(dependency, time_s))
         for dependency in failing:
@@ -268,11 +261,8 @@ class RootCauseFinder:
     def _rank(self, dependency: Dependency, time_s: float) -> tuple[int, float, bool]:
         """Return a sort key: the worst target first, then the earliest to fail, then one that failed itself."""
         target = self.states.target_state(dependency)
-        return (
-            -int(target.at(time_s)),
-            target.since_s(time_s),
-            bool(self.intrinsic(dependency.target).at(time_s) != FAILS),
-        )
+        is_inherited = bool(self.intrinsic(dependency.target).at(time_s) != FAILS)
+        return -int(target.at(time_s)), target.since_s(time_s), is_inherited
 
     def _follow_dependency(self, dependency: Dependency, time_s: float, reason: Reason) -> _Cause:
         """Return the next cause behind an unmet *dependency*: the policy or partition that blocks it, or its target.
@@ -282,21 +272,19 @@ class RootCauseFinder:
         if denial := self._policy_cause(dependency, time_s):
             return denial._replace(reason=reason.also(denial.reason))
         block = self.health.find_block(dependency, time_s)
-        if (
-            block is not None
-            and isinstance(block.cut, PartitionReachability)
-            and self.states.overall(dependency.target).at(time_s) != FAILS
-        ):
-            is_direct = block.directly.at(time_s) == FAILS
-            onward = self.health.graph.onward_dependencies(dependency)
-            if onward and not is_direct and all(self.health.find_block(edge, time_s) for edge in onward):
-                return _Cause(reason, dependency.target, time_s, dependency)
-            code = ReasonCode.CUT_OFF_FROM_DEPENDENCY if is_direct else ReasonCode.DEPENDENCY_DOWN_ON_THIS_SIDE
-            if dependency.target.kind == GROUP and not (dependency.caller and is_direct):
-                code = ReasonCode.NO_QUORUM_ON_THIS_SIDE
-            reason = reason.wrap(code, reason.object, caller=dependency.caller.title if dependency.caller else "it")
-            return _Cause(reason, Vertex(LINK, "", block.cut.cut.fault), time_s, dependency)
-        return _Cause(reason, dependency.target, time_s, dependency)
+        at_target = _Cause(reason, dependency.target, time_s, dependency)
+        if block is None or not isinstance(block.cut, PartitionReachability):
+            return at_target
+        is_direct = block.directly.at(time_s) == FAILS
+        onward = self.health.graph.onward_dependencies(dependency)
+        is_blocked_onward = onward and not is_direct and all(self.health.find_block(edge, time_s) for edge in onward)
+        if is_blocked_onward or self.states.overall(dependency.target).at(time_s) == FAILS:
+            return at_target
+        code = ReasonCode.CUT_OFF_FROM_DEPENDENCY if is_direct else ReasonCode.DEPENDENCY_DOWN_ON_THIS_SIDE
+        if dependency.target.kind == GROUP and not (dependency.caller and is_direct):
+            code = ReasonCode.NO_QUORUM_ON_THIS_SIDE
+        reason = reason.wrap(code, reason.object, caller=dependency.caller.title if dependency.caller else "it")
+        return _Cause(reason, Vertex(LINK, "", block.cut.cut.fault), time_s, dependency)
 
     def _policy_cause(self, dependency: Dependency, time_s: float) -> _Cause | None:
         """Return the policy that denies *dependency* as the cause; None if its target is worse or failed earlier."""
@@ -304,20 +292,14 @@ class RootCauseFinder:
         if block is None or (denial := self.health.find_denial(dependency, time_s)) is None:
             return None
         state, since_s = int(block.directly.at(time_s)), block.directly.since_s(time_s)
-        if target.at(time_s) >= max(state, MAY_FAIL) and (
-            target.at(time_s) > state or target.since_s(time_s) < since_s
-        ):
+        is_worse_or_earlier = target.at(time_s) > state or target.since_s(time_s) < since_s
+        if target.at(time_s) >= max(state, MAY_FAIL) and is_worse_or_earlier:
             return None
         code = ReasonCode.POLICY_MAY_DENY if state == MAY_FAIL else ReasonCode.POLICY_DENIES
         denies = _with_note(Reason(code, dependency.target.title), denial.source)
         last = CausalStep(denial.policy, state, since_s, denies)
-        return _Cause(
-            Reason(ReasonCode.VERBATIM, dependency.target.title, {"message": denial.why}),
-            denial.policy,
-            time_s,
-            dependency,
-            last,
-        )
+        reason = Reason(ReasonCode.VERBATIM, dependency.target.title, {"message": denial.why})
+        return _Cause(reason, denial.policy, time_s, dependency, last)
 
     # ---- intrinsic failures -------------------------------------------------------------------------------------
 
@@ -331,22 +313,17 @@ class RootCauseFinder:
             return self._node_cause(vertex, since_s)
         if vertex.kind == GROUP and fails and self.intrinsic.leaderless_state(vertex).at(since_s):
             return self._leaderless_cause(vertex, since_s)
-        if (
-            vertex.kind == GROUP
-            and (links := self.intrinsic.voter_links.get(vertex))
-            and (why := links.describe_denial(since_s))
-        ):
+        links = self.intrinsic.voter_links.get(vertex) if vertex.kind == GROUP else None
+        if links and (why := links.describe_denial(since_s)):
             denial = Reason(ReasonCode.MEMBERS_DENIED, details={"policy": why})
-            return _Cause(_SYMPTOMS[GROUP][fails].wrap(ReasonCode.BECAUSE, other=denial))
+            return _Cause(_because(_SYMPTOMS[GROUP][fails], denial))
         if vertex.kind == SLOW_DISK:
             slow = next(degradation for degradation in self.timeline.degradations if degradation.fault == vertex.name)
             return _Cause(Reason(ReasonCode.SLOW_WRITES, details={"delay_s": slow.amount}))
         if vertex.kind in (ZONE, DOMAIN, VOLUME) or (vertex.kind == GROUP and not self.intrinsic.pods(vertex)):
             return self._node_set_cause(vertex, since_s, fails=fails)
         if vertex.kind == DISK:
-            return self._full_disk_cause(
-                vertex, since_s, Reason(ReasonCode.FULL) if fails else Reason(ReasonCode.LOW_ON_SPACE)
-            )
+            return self._full_disk_cause(vertex, since_s, Reason(ReasonCode.FULL if fails else ReasonCode.LOW_ON_SPACE))
         if vertex.kind == LEADER_LOCK:
             return _Cause(Reason(ReasonCode.LOCK_NOT_RENEWED), CONTROL_PLANE, since_s)
         if vertex.kind == SIDECAR:
@@ -364,9 +341,8 @@ class RootCauseFinder:
         if vertex == CONTROL_PLANE:
             if stopped := explain_stopped_component(self.state):
                 return _Cause(stopped)
-            fault = self._active_fault(
-                since_s, effects=(FaultEffect.STOPS_COMPONENTS, FaultEffect.STOPS_ETCD, FaultEffect.SLOWS_DOWN)
-            )
+            effects = (FaultEffect.STOPS_COMPONENTS, FaultEffect.STOPS_ETCD, FaultEffect.SLOWS_DOWN)
+            fault = self._active_fault(since_s, effects=effects)
             roles = control_plane_roles(self.state, self.health.model)
             control_plane_nodes = (Vertex(NODE, "", self.state.nodes[row].name) for row in roles.api_servers)
             if fault is None and (node := self.intrinsic.last_down(control_plane_nodes, since_s)):
@@ -387,21 +363,14 @@ class RootCauseFinder:
                 return bool(fault.near.has(node, pod).any())
             return bool(fault.affects_link(node[:, None], pod[:, None], node, pod).any())
 
-        begun = [
-            degradation
-            for degradation in self.timeline.degradations
-            if degradation.action in RAFT_FAULT_ACTIONS and degradation.begin_s <= since_s
-        ]
-        relevant = [degradation for degradation in begun if since_s < degradation.end_s and is_felt(degradation)]
+        faults = (fault for fault in self.timeline.degradations if fault.action in RAFT_FAULT_ACTIONS)
+        relevant = [fault for fault in faults if fault.begin_s <= since_s < fault.end_s and is_felt(fault)]
         if not relevant:
-            return _Cause(
-                Reason(ReasonCode.NO_LEADER).wrap(ReasonCode.BECAUSE, other=Reason(ReasonCode.ELECTION_TIMEOUT))
-            )
+            return _Cause(_because(Reason(ReasonCode.NO_LEADER), Reason(ReasonCode.ELECTION_TIMEOUT)))
         code = ReasonCode.MEMBER_LINKS_CUT if relevant[-1].severs else ReasonCode.MEMBER_LINKS_DEGRADED
         if relevant[-1].action == DISK_SLOW:
             code = ReasonCode.MEMBER_DISKS_SLOW
-        reason = Reason(ReasonCode.NO_LEADER).wrap(ReasonCode.BECAUSE, other=Reason(code))
-        return _Cause(reason, degradation_vertex(relevant[-1]), since_s)
+        return _Cause(_because(Reason(ReasonCode.NO_LEADER), Reason(code)), degradation_vertex(relevant[-1]), since_s)
 
     def _full_disk_cause(self, vertex: Vertex, since_s: float, symptom: Reason) -> _Cause:
         """Explain why the node disk or network volume *vertex* has had this *symptom* (full or low) since *since_s*.
@@ -418,18 +387,16 @@ class RootCauseFinder:
             if any(key in standby_pvcs for key in template.claim_keys):
                 cause = self._pod_cause(pod, stopped_s)
                 wal = cause.reason.wrap(ReasonCode.FILLED_BY_WAL, state.pod_names[pod])
-                reason = symptom.wrap(ReasonCode.BECAUSE, other=wal)
                 following = cause.vertex or self.intrinsic.pod_workloads[pod]
-                return cause._replace(reason=reason, vertex=following, time_s=cause.time_s or stopped_s)
+                return cause._replace(reason=_because(symptom, wal), vertex=following, time_s=cause.time_s or stopped_s)
         return _Cause(symptom)
 
     def _node_cause(self, node: Vertex, since_s: float) -> _Cause:
         """Explain a cordoned, partitioned or failed node, following a failure of its whole domain or zone."""
         if self.intrinsic(node).at(since_s) != FAILS:
             fault = self._active_fault(since_s, node.name)
-            return _Cause(
-                Reason(ReasonCode.FAULT_UNDER_WAY, fault.action) if fault else Reason(ReasonCode.NODE_CORDONED)
-            )
+            reason = Reason(ReasonCode.FAULT_UNDER_WAY, fault.action) if fault else Reason(ReasonCode.NODE_CORDONED)
+            return _Cause(reason)
         if at(*self.timeline.levels("cut_off", node.name), since_s) > 0:
             cuts = (cut for cut in self.timeline.degradations if cut.severs and cut.is_active_at(np.array(since_s)))
             link = next((Vertex(LINK, "", cut.fault) for cut in cuts if cut.near.nodes), None)
@@ -459,9 +426,7 @@ class RootCauseFinder:
             symptom = _SYMPTOMS[GROUP][fails]
             if node is None:
                 return _Cause(symptom)
-            return _Cause(
-                symptom.wrap(ReasonCode.BECAUSE, other=Reason(ReasonCode.NODE_DOWN, node.name)), node, since_s
-            )
+            return _Cause(_because(symptom, Reason(ReasonCode.NODE_DOWN, node.name)), node, since_s)
         lost = self.intrinsic.lost_volumes.get(vertex.key, ())
         if node is None and not fails and any(volume.lost_s <= since_s < volume.replaced_s for volume in lost):
             return _Cause(Reason(ReasonCode.VOLUME_EMPTY))
@@ -515,14 +480,11 @@ class RootCauseFinder:
         causes = [(pod, self._pod_cause(pod, stopped_s)) for pod in pods[times_s == stopped_s].tolist()]
         pod, cause = min(causes, key=_cause_priority)
         workload = self.intrinsic.pod_workloads[pod]
-        if vertex.kind == GROUP and any(
-            e.reason == VOTER_LOST for e in self.timeline.events if e.related == vertex.name
-        ):
+        events = self.timeline.events if vertex.kind == GROUP else ()
+        if any(event.reason == VOTER_LOST and event.related == vertex.name for event in events):
             symptom = symptom.wrap(ReasonCode.MEMBERS_WITHOUT_LOG)
         following = cause.vertex or (None if workload == vertex else workload)
-        reason = symptom.wrap(
-            ReasonCode.BECAUSE, other=cause.reason.wrap(ReasonCode.ABOUT_POD, self.state.pod_names[pod])
-        )
+        reason = _because(symptom, cause.reason.wrap(ReasonCode.ABOUT_POD, self.state.pod_names[pod]))
         return cause._replace(reason=reason, vertex=following, time_s=cause.time_s or stopped_s)
 
     def _pod_cause(self, pod: int, stopped_s: float) -> _Cause:
@@ -567,9 +529,8 @@ class RootCauseFinder:
         for dependency in self.health.graph.direct_dependencies(workload):
             target = dependency.target.title
             if dependency.older_than_s is not None:
-                if not self.state.records.get_or_create(Lags).was_too_old(
-                    dependency, event.time_s if event else stopped_s
-                ):
+                lags = self.state.records.get_or_create(Lags)
+                if not lags.was_too_old(dependency, event.time_s if event else stopped_s):
                     continue
                 target += f" with a maximum lag of {human_duration(dependency.older_than_s)}"
             if dependency.kind == READY and serves:
@@ -603,9 +564,8 @@ class RootCauseFinder:
                 steps = partition.blocked_state([pod], dependency, directly=directly)
                 for moment_s in (time_s, float(np.nextafter(time_s, 0.0))):
                     if steps.at(moment_s) == FAILS:
-                        return _Cause(
-                            reason.wrap(code, caller="it"), Vertex(LINK, "", partition.cut.fault), moment_s, dependency
-                        )
+                        link = Vertex(LINK, "", partition.cut.fault)
+                        return _Cause(reason.wrap(code, caller="it"), link, moment_s, dependency)
         return None
 
     def _full_disk(self, pod: int, time_s: float) -> Vertex | None:
@@ -661,6 +621,10 @@ _SYMPTOMS = {  # the symptoms of a degraded and of a failed object
 def _cause_priority(pod_cause: tuple[int, _Cause]) -> tuple[bool, Vertex]:
     """Return a sort key for pods that stop together, preferring a cause that leads to another object."""
     return pod_cause[1].vertex is None, pod_cause[1].vertex or Vertex("", "", "")
+
+
+def _because(symptom: Reason, cause: Reason) -> Reason:
+    return symptom.wrap(ReasonCode.BECAUSE, other=cause)
 
 
 def _with_note(reason: Reason, note: str) -> Reason:

@@ -173,15 +173,11 @@ def _find_database_pods(state: ClusterState, model: Model) -> dict[int, _Databas
     """Return, by row, the active pods that have a persistent volume or an entry in the Model's ``stores``."""
     stores, members = index_declared_stores(state, model), dict[int, _DatabasePod]()
     namespaces = {namespace for namespace, _ in stores}
-    is_candidate = np.array(
-        [bool(candidate.persistent_claims) or candidate.namespace in namespaces for candidate in state.templates], bool
-    )
+    is_candidate = np.array([bool(t.persistent_claims) or t.namespace in namespaces for t in state.templates], bool)
     for pod in np.flatnonzero(state.pod_active & is_candidate[state.pod_template]).tolist():
         template, root, name = state.template_of(pod), pod_top_owner(state, pod), state.pod_names[pod]
         owner = None if root == NO_OWNER else state.owners[root]
-        workload = (
-            Vertex(owner.kind, template.namespace, owner.name) if owner else Vertex(POD, template.namespace, name)
-        )
+        workload = Vertex(owner.kind if owner else POD, template.namespace, owner.name if owner else name)
         store = stores.get((workload.namespace, workload.name))
         if not (template.persistent_claims or store) or STANDBY_LABEL in template.labels:
             continue
@@ -231,12 +227,8 @@ def _distinct_databases(members: Sequence[_DatabasePod]) -> list[_DatabasePod]:
     unreplicated = {workload for workload, member in by_workload.items() if member.is_unreplicated}
     stores = [member.store for workload, member in by_workload.items() if member.store and workload in unreplicated]
     if unreplicated and len(by_workload) > 1 and not any(store.pods_with_data for store in stores):
-        in_doubt = (
-            member
-            for workload, member in by_workload.items()
-            if workload not in unreplicated and keeps_data(member.template)
-        )
-        if any(member.replicates for member in by_workload.values()) or (not stores and any(in_doubt)):
+        in_doubt = (by_workload[workload].template for workload in by_workload.keys() - unreplicated)
+        if any(member.replicates for member in by_workload.values()) or (not stores and any(map(keeps_data, in_doubt))):
             return []
     by_claims = dict[frozenset[str], _DatabasePod]()
     for member in (member for member in members if member.workload in unreplicated):
@@ -294,9 +286,8 @@ def _is_for_clients(service: Service, members: Sequence[_DatabasePod]) -> bool:
     if service.headless:
         return False
     if declared := [member.template for member in members if member.store]:
-        return not service.ports or not all(
-            _is_for_metrics(port, template) for port in service.ports for template in declared
-        )
+        for_metrics = (_is_for_metrics(port, template) for port in service.ports for template in declared)
+        return not service.ports or not all(for_metrics)
     return any({port.port, port.target_port} & CLIENT_PORTS for port in service.ports)
 
 

@@ -48,6 +48,7 @@ from gxsim.simulation.dependencies.quorum_stores import (
 )
 from gxsim.simulation.dependencies.workloads import BATCH_KINDS, POD, pod_workload_vertices
 from gxsim.simulation.raft.members import live_voter_nodes, live_voter_pods
+from gxsim.util.grouping import group_by
 from gxsim.util.kernels.quorum import majority
 
 Dependent = Vertex | Dependency  # a dependency on specific pods of a Service fails with those pods
@@ -166,12 +167,9 @@ class SinglePoints:
 
     def _workload_redundancy(self) -> dict[Dependent, Redundancy]:
         """Return the redundancy of each long-running workload that has active pods."""
-        state, pods = self.state, defaultdict[Vertex, list[int]](list)
-        for pod in np.flatnonzero(state.pod_active & ~one_off_pods(state)).tolist():
-            pods[self.workloads[pod]].append(pod)
-        return {
-            workload: self._one_required(rows) for workload, rows in pods.items() if workload.kind not in BATCH_KINDS
-        }
+        rows = np.flatnonzero(self.state.pod_active & ~one_off_pods(self.state)).tolist()
+        pods = group_by(rows, self.workloads.__getitem__)
+        return {workload: self._one_required(pods[workload]) for workload in pods if workload.kind not in BATCH_KINDS}
 
     def _service_redundancy(self) -> dict[Dependent, Redundancy]:
         """Return the redundancy of each Service that relies on long-running pods and has no external endpoints."""
@@ -218,9 +216,8 @@ class SinglePoints:
         for dependency in self.graph.dependencies:
             if not dependency.pods or dependency.target not in self.members:
                 continue
-            if pods := [
-                pod for pod in self.members[dependency.target].pods if self.state.pod_names[pod] in dependency.pods
-            ]:
+            backends = self.members[dependency.target].pods
+            if pods := [pod for pod in backends if self.state.pod_names[pod] in dependency.pods]:
                 members[dependency] = self._one_required(pods)
         return members
 
@@ -248,11 +245,8 @@ class SinglePoints:
             for domain in (domain for domain, count in counts.items() if count > spare >= 0):
                 affected[domain][subject] = [pod for pod in pods if domain in self._domains[pod]]
         for node in (node for node in self.graph.vertices_by_kind(NODE) if self.graph.direct_dependents(node)):
-            affected |= {
-                container: affected[container]
-                for container in (node, *self._zones.get(node, ()))
-                if container.kind == kind
-            }
+            domains = (node, *self._zones.get(node, ()))
+            affected |= {domain: affected[domain] for domain in domains if domain.kind == kind}
         for pod, _ in self._unreplicated:
             affected |= {domain: affected[domain] for domain in self._domains[pod] if domain.kind == kind}
         return affected
@@ -282,19 +276,16 @@ class SinglePoints:
         vertices = [subject for subject in hit if isinstance(subject, Vertex)]
         cut = [subject for subject in hit if isinstance(subject, Dependency)]
         failed = {*vertices, *nodes}
-        is_needed = cut or any(
-            source not in failed for vertex in failed for source in self.graph.direct_dependents(vertex)
-        )
+        is_needed = cut or not all(failed.issuperset(self.graph.direct_dependents(vertex)) for vertex in failed)
         states = propagate_failure(self.graph, failed, cut=cut, down=self._already_down) if is_needed else {}
         for pod, service in self._unreplicated:  # as in Health.missing_data, this does not propagate to callers
             if service not in hit and lost in (self._pod_vertex(pod), *self._domains[pod]):
                 hit = hit | {service: [pod]}
                 vertices.append(service)
                 failed.add(service)
+        already_down = self._already_down
         others = {
-            vertex: state
-            for vertex, state in states.items()
-            if vertex not in failed and vertex not in self._already_down
+            vertex: state for vertex, state in states.items() if vertex not in failed and vertex not in already_down
         }
         failed_groups = [vertex for vertex, state in others.items() if (vertex.kind, state) == (GROUP, FAILS)]
         return SinglePoint(
@@ -308,9 +299,8 @@ class SinglePoints:
     @cached_property
     def _already_down(self) -> frozenset[Vertex]:
         """The vertices that are already down before any failure."""
-        down = [
-            subject for subject, members in self.members.items() if members.spare < 0 and isinstance(subject, Vertex)
-        ]
+        short = (subject for subject, members in self.members.items() if members.spare < 0)
+        down = [subject for subject in short if isinstance(subject, Vertex)]
         down += [Vertex(NODE, "", self.state.nodes[row].name) for row in np.flatnonzero(self.state.node_down).tolist()]
         failing = (vertex for vertex, state in propagate_failure(self.graph, down).items() if state == FAILS)
         return frozenset((*down, *failing, *find_down_by_policy(self.graph)))

@@ -12,6 +12,7 @@ from gxsim.loader.scenario.targets import workload_target
 from gxsim.model.catalogue.diagnostic_pods import is_collector, is_debug_pod
 from gxsim.model.k8s.cluster import SCALABLE_KINDS, Service
 from gxsim.model.k8s.pod import PodTemplate
+from gxsim.model.spec.model import ConsensusGroup
 from gxsim.simulation.dependencies.graph import Graph, Vertex, service_vertex
 
 POD = "Pod"  # the kind of a bare pod
@@ -27,6 +28,10 @@ class WorkloadIndex(Struct, frozen=True, kw_only=True):
     owners: dict[Vertex, tuple[int, ...]]
     templates: dict[Vertex, list[PodTemplate]]
     backends: dict[Vertex, tuple[Vertex, ...]]
+
+    def list_members(self, group: ConsensusGroup) -> list[Vertex]:
+        """List the workloads whose new pods are members of *group*."""
+        return [w for w, templates in self.templates.items() if group.selects_pod(w.namespace, templates[0].labels)]
 
 
 def index_workloads(state: ClusterState) -> WorkloadIndex:

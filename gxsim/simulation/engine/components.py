@@ -117,10 +117,8 @@ def _without_watches(controllers: list[Controller]) -> list[Controller]:
     Periodic controllers run as usual. Taint eviction and Jobs only fire the timers that they have already set.
     """
     periodic = [controller for controller in controllers if isinstance(controller, NodeLifecycle | CronJob)]
-    return [
-        *periodic,
-        *(TimersOnly(controller) for controller in controllers if isinstance(controller, TaintEviction | Job)),
-    ]
+    timed = [TimersOnly(controller) for controller in controllers if isinstance(controller, TaintEviction | Job)]
+    return [*periodic, *timed]
 
 
 class Components:
@@ -211,9 +209,8 @@ class Components:
         self.hpas = hpas
         self.processes: dict[str, list[Controller]] = {}
         self.cron_jobs: CronJob | None = None  # that of the controller manager that started last
-        self._partition_key: tuple[list[NetworkPartition], bytes] | None = (
-            None  # the cuts and ``node_down`` at the last check
-        )
+        # the cuts and ``node_down`` at the last check
+        self._partition_key: tuple[list[NetworkPartition], bytes] | None = None
         self._live: dict[tuple[bool, ...], list[Controller]] = {}  # cleared when a process stops or starts
         if CONTROLLERS in self.broken.stopped and CONTROLLERS in self.status.running:
             EndpointSlice(state).reconcile(state, 0.0)  # what it had published before it broke
@@ -299,9 +296,8 @@ class Components:
         self.down[name] -= 1
         if self.down[name] == 0 and name in (CONTROLLERS, SCHEDULER):
             waits = self.control_plane.leader_election and not released
-            self.status.starts_s[name] = (
-                lease_acquired_time_s(self.control_plane, now) if waits else now
-            ) + self._start_delay_s()
+            leads_s = lease_acquired_time_s(self.control_plane, now) if waits else now
+            self.status.starts_s[name] = leads_s + self._start_delay_s()
         elif self.down[name] == 0 and name == REGISTRY:
             self.images.registry_back_s = now
         elif self.down[name] == 0 and name == APISERVER:
@@ -530,11 +526,8 @@ class Components:
 
     def _all_control_plane_nodes(self, condition: Callable[[int], bool]) -> bool:
         """Return True if the control plane runs only on cluster nodes that all meet *condition*."""
-        return (
-            bool(self.control_plane_nodes)
-            and not self.control_plane.servers_outside
-            and all(map(condition, self.control_plane_nodes))
-        )
+        is_inside = bool(self.control_plane_nodes) and not self.control_plane.servers_outside
+        return is_inside and all(map(condition, self.control_plane_nodes))
 
     def _apply_partitions(self) -> None:
         """Mark the nodes on the losing side of the open partitions as failed, and restore those that rejoin."""
@@ -544,9 +537,8 @@ class Components:
             return
         cut_off = np.isin(np.arange(len(self.state.nodes)), sorted(self.status.cut_off))
         # Every control-plane node reaches an external etcd, so it does not need the other nodes.
-        members, outside = (
-            (self.etcd, self.etcd_outside) if self.etcd else (self.control_plane_nodes, len(self.control_plane_nodes))
-        )
+        members = self.etcd or self.control_plane_nodes
+        outside = self.etcd_outside if self.etcd else len(members)
         up = self.state.node_down - cut_off == 0
         desired, self.status.has_leader = resolve_partitions(self.status.cuts, members, up, outside)
         for node in sorted(desired - self.status.cut_off):
@@ -561,9 +553,8 @@ class Components:
         parameters = self.control_plane
         if self.status.lost_watches:
             jitter, starting_s = self.phases.watch_jitter, self.leases.starting_s
-            self.leases.regain_watches(
-                informer_relist_time_s(parameters, self.status.lost_s, now, jitter, starting_s=starting_s)
-            )
+            relisted_s = informer_relist_time_s(parameters, self.status.lost_s, now, jitter, starting_s=starting_s)
+            self.leases.regain_watches(relisted_s)
         if parameters.leader_election and now - self.status.lost_s > parameters.renew_deadline_s:
             is_new = self.status.lost_watches or self.status.lost_servers  # none of their requests hangs
             got_s = now if is_new else etcd_reached_time_s(parameters, self.status.lost_s, now)

@@ -114,9 +114,9 @@ class Heartbeats:
     def _draw_gap_length(self, node: int) -> float:
         """Draw how many Lease renewals of *node* fail in a row, given that more than ``MAX_HARMLESS_FAILURES`` do."""
         probability = float(self._probability[node])
-        return (
-            math.inf if probability >= 1 else MAX_HARMLESS_FAILURES + float(self._rng(node).geometric(1 - probability))
-        )
+        if probability >= 1:
+            return math.inf
+        return MAX_HARMLESS_FAILURES + float(self._rng(node).geometric(1 - probability))
 
     def _rng(self, node: int) -> np.random.Generator:
         """Return the generator for the next draw of *node*."""

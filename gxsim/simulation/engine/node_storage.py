@@ -125,18 +125,15 @@ class NodeStorage:
         """
         if not self.watched:
             return {}
-        changed = [(node, self.state.nodes[node].name) for node in self._changed_nodes(now)]
-        used: dict[LevelKey, float] = {("disk_used", name): self.disks.used_bytes(node, now) for node, name in changed}
-        rates: dict[LevelKey, float] = {
-            ("disk_rate", name): float(self.disks.rate_bytes[node]) for node, name in changed
-        }
+        levels = {**self.no_space.levels(self.state), **self.volumes.levels(now)}
+        changed = {self.state.nodes[node].name: node for node in self._changed_nodes(now)}
+        levels |= {("disk_used", name): self.disks.used_bytes(node, now) for name, node in changed.items()}
+        levels |= {("disk_rate", name): float(self.disks.rate_bytes[node]) for name, node in changed.items()}
         starved = self.disk_pressure.pressure.starved
         self._were_short |= starved
-        short: dict[LevelKey, float] = {
-            ("disk_short", self.state.nodes[node].name): float(starved[node])
-            for node in np.flatnonzero(self._were_short).tolist()
-        }
-        return {**self.no_space.levels(self.state), **self.volumes.levels(now), **used, **rates, **short}
+        for node in np.flatnonzero(self._were_short).tolist():
+            levels["disk_short", self.state.nodes[node].name] = float(starved[node])
+        return levels
 
     def _changed_nodes(self, now: float) -> list[int]:
         """Return the nodes whose disk growth changed at *now*. A resumed run first reports all earlier changes."""

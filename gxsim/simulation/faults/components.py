@@ -28,16 +28,6 @@ def start_component(context: FaultContext, component: int) -> None:
     context.components.repair(COMPONENTS[component], context.now)
 
 
-def raise_alarm(context: FaultContext, component: int) -> None:
-    """Raise etcd's NOSPACE alarm."""
-    context.components.fail(QUOTA, context.now)
-
-
-def disarm_alarm(context: FaultContext, component: int) -> None:
-    """Clear etcd's NOSPACE alarm."""
-    context.components.repair(QUOTA, context.now)
-
-
 QUORUM_LOSS = FaultKind(
     kind="ComponentChaos",
     action="quorum-loss",
@@ -68,7 +58,7 @@ KINDS = (
         action="etcd-nospace",
         begins="{t}: quota exceeded, writes rejected",
         ends="{t}: quota alarm cleared",
-        begin=raise_alarm,
-        end=disarm_alarm,
+        begin=lambda context, _: context.components.fail(QUOTA, context.now),
+        end=lambda context, _: context.components.repair(QUOTA, context.now),
     ),
 )

@@ -188,10 +188,8 @@ def _normalize_occurrences(injection: Injection) -> list[Injection]:
         nonzero = tuple(moment for moment in traces[0] if moment[1])
         traces = [merge_overlaps(nonzero)] if fault.mode == "all" else split_overlaps(nonzero)
     names = [fault.name, *(f"{fault.name} ({number})" for number in range(2, len(traces) + 1))]
-    return [
-        replace(injection, fault=replace(fault, name=name, trace=trace))
-        for name, trace in zip(names, traces, strict=True)
-    ]
+    parts = (replace(fault, name=name, trace=trace) for name, trace in zip(names, traces, strict=True))
+    return [replace(injection, fault=part) for part in parts]
 
 
 def _has_no_pause(injection: Injection) -> bool:
@@ -274,9 +272,8 @@ def _build_step(
     step, step_path = workflow.steps[i], f"{path}.steps[{i}]"
     for name in ("mtbf_s", "schedule_s", "trace", "trace_file"):
         if getattr(step, name):
-            raise ScenarioError(
-                f"{step_path}.{name.removesuffix('_s')}", "a step cannot repeat; make it a separate fault"
-            )
+            problem = "a step cannot repeat; make it a separate fault"
+            raise ScenarioError(f"{step_path}.{name.removesuffix('_s')}", problem)
     step = replace(step, name=step_name(workflow.name, step, i))
     parts = _validate_and_split(state, step, domains, groups, step_path)
     if len(parts) == 1:
@@ -336,9 +333,8 @@ def _node_rows(state: ClusterState, fault: Fault, path: str) -> list[int]:
     selector = fault.selector
     is_narrowed = selector.nodes or selector.node_selectors or selector.field_selectors or selector.leader_of
     if not is_narrowed and fault.mode == "all":
-        raise ScenarioError(
-            f"{path}.selector", "must name a node; set nodes or nodeSelectors, or use a mode other than all"
-        )
+        problem = "must name a node; set nodes or nodeSelectors, or use a mode other than all"
+        raise ScenarioError(f"{path}.selector", problem)
     rows = select_nodes(state, selector)
     if not rows:
         raise ScenarioError(f"{path}.selector", "matches no node")
@@ -350,11 +346,8 @@ def _owner_rows(state: ClusterState, fault: Fault, path: str) -> list[int]:
     workloads = fault.selector.workloads
     if not workloads:
         raise ScenarioError(f"{path}.selector.workloads", "must not be empty; name a workload such as Deployment/web")
-    return [
-        row
-        for row, owner in enumerate(state.owners)
-        if owner.parent == NO_OWNER and any(matches_workload(name, owner) for name in workloads)
-    ]
+    top_level = ((row, owner) for row, owner in enumerate(state.owners) if owner.parent == NO_OWNER)
+    return [row for row, owner in top_level if any(matches_workload(name, owner) for name in workloads)]
 
 
 def step_name(workflow: str, step: Fault, position: int) -> str:

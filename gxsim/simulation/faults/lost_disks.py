@@ -21,11 +21,6 @@ from gxsim.simulation.raft.lost_voters import DISK_ERASED, VOTER_LOST
 NOTICES_S = {"aws": 120.0, "gce": 30.0, "azure": 30.0}
 
 
-def terminate_node(context: FaultContext, node: int) -> None:
-    """Stop *node* permanently and mark the volumes on its disks as lost."""
-    terminate_instance(context.state, node, context.now)
-
-
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Reinstall:
     rejoins_etcd: bool = spec(
@@ -83,7 +78,7 @@ KINDS = (
         action="node-terminate",
         aliases=("node_termination_scenario",),
         begins="{t}: destroyed with all its disks",
-        begin=terminate_node,
+        begin=lambda context, node: terminate_instance(context.state, node, context.now),
     ),
     node_fault(
         action="spot-interruption",

@@ -40,9 +40,8 @@ def _lost_zones(context: FaultContext, node: int) -> set[str]:
     """Return the zones in which no node can start because the fault takes down the zone or region of *node*."""
     selected, labels = context.fault.selector.node_selectors, context.state.nodes[node].labels
     hits_all = context.fault.mode == "all" and not context.fault.selector.leader_of
-    if context.fault.kind != "ZoneChaos" and not (
-        hits_all and selected and selected.keys() <= {*ZONE_LABELS, *REGION_LABELS}
-    ):
+    selects_by_location = hits_all and selected and selected.keys() <= {*ZONE_LABELS, *REGION_LABELS}
+    if context.fault.kind != "ZoneChaos" and not selects_by_location:
         return set()
     zones = {zone_of(context.state.nodes[node])}
     is_regional = context.fault.action == "region-outage" or (selected and selected.keys() <= {*REGION_LABELS})
@@ -57,22 +56,6 @@ def reboot_node(context: FaultContext, node: int) -> None:
     context.components.kubelets.shut_down(context.state, node, context.now)
     context.state.records.get_or_create(PoolActivity).rebooting.add(node)
     stop_node(context, node)
-
-
-def stop_kubelet(context: FaultContext, node: int) -> None:
-    context.state.stop_kubelet(node)
-
-
-def start_kubelet(context: FaultContext, node: int) -> None:
-    context.state.start_kubelet(node)
-
-
-def cordon(context: FaultContext, node: int) -> None:
-    context.state.cordon(node)
-
-
-def uncordon(context: FaultContext, node: int) -> None:
-    context.state.uncordon(node)
 
 
 def drain(context: FaultContext, node: int) -> None:
@@ -103,19 +86,11 @@ def add_taint(context: FaultContext, node: int) -> None:
     context.state.taint(node, Taint(taint.key, taint.value, taint.effect), context.now)
 
 
-def remove_taint(context: FaultContext, node: int) -> None:
-    context.state.untaint(node, context.parameters.key, context.parameters.effect)
-
-
 def delete_node(context: FaultContext, node: int) -> None:
     """Delete the Node object. If it was cordoned first, it is meant to go, and its pool does not replace it."""
     if context.state.unschedulable[node]:
         retire(context.state, node)
     context.state.remove_node(node)
-
-
-def register_node(context: FaultContext, node: int) -> None:
-    context.state.restore_node(node)
 
 
 node_fault = partial(FaultKind, kind="NodeChaos", targets="nodes", effect=FaultEffect.STOPS_NODES)
@@ -149,16 +124,16 @@ KINDS = (
         effect=FaultEffect.STOPS_COMPONENTS,
         begins="{t}: kubelet stopped, containers keep running",
         ends="{t}: kubelet restarted",
-        begin=stop_kubelet,
-        end=start_kubelet,
+        begin=lambda context, node: context.state.stop_kubelet(node),
+        end=lambda context, node: context.state.start_kubelet(node),
     ),
     _operation(
         action="node-cordon",
         aliases=("cordon",),
         begins="{t}: cordoned",
         ends="{t}: uncordoned",
-        begin=cordon,
-        end=uncordon,
+        begin=lambda context, node: context.state.cordon(node),
+        end=lambda context, node: context.state.uncordon(node),
     ),
     _operation(
         action="node-drain",
@@ -176,7 +151,7 @@ KINDS = (
         ends="{t}: taint removed",
         parameters=TaintParameters,
         begin=add_taint,
-        end=remove_taint,
+        end=lambda context, node: context.state.untaint(node, context.parameters.key, context.parameters.effect),
     ),
     _operation(
         action="node-delete",
@@ -184,7 +159,7 @@ KINDS = (
         begins="{t}: Node object deleted",
         ends="{t}: registered again",
         begin=delete_node,
-        end=register_node,
+        end=lambda context, node: context.state.restore_node(node),
     ),
     replace(
         NODE_STOP,

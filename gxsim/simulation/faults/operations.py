@@ -77,9 +77,8 @@ class Rollout:
 
     def remark(self) -> str:
         """Return the suffix that describes a bad release in the fault's message; "" otherwise."""
-        return {CRASH: "; the new pods crash", NEVER_READY: "; the new pods never become Ready"}.get(
-            self.new_pods or "", ""
-        )
+        remarks = {CRASH: "; the new pods crash", NEVER_READY: "; the new pods never become Ready"}
+        return remarks.get(self.new_pods or "", "")
 
 
 def restart_rollout(context: FaultContext, owner: int) -> None:
@@ -96,11 +95,6 @@ def _record_release(state: ClusterState, owner: int, new_pods: str | None) -> No
     """Record how pods of the current template of *owner* behave, if *new_pods* is configured."""
     if new_pods is not None:
         state.records.get_or_create(BadRevisions).releases[current_revision(state, owner)] = new_pods
-
-
-def undo_rollout(context: FaultContext, owner: int) -> None:
-    """Roll *owner* back to its previous revision, like kubectl rollout undo."""
-    roll_back(context.state, owner, context.now)
 
 
 def roll_back(state: ClusterState, owner: int, now: float) -> None:
@@ -158,9 +152,8 @@ class RestoreBackup:
 def restore_backup(context: FaultContext, owner: int) -> None:
     """Replace the lost volumes of *owner*, and begin to restore its data. ``storage.data_losses`` times the restore."""
     _delete_stranded(context, owner, with_claims=True)
-    restore = Restore(
-        context.state.owners[owner].key, context.now, context.parameters.backup, context.parameters.takes_s
-    )
+    parameters = context.parameters
+    restore = Restore(context.state.owners[owner].key, context.now, parameters.backup, parameters.takes_s)
     context.state.records.get_or_create(LostDisks).restores.append(restore)
 
 
@@ -318,9 +311,8 @@ def _apply_workloads(context: FaultContext, objects: Cluster) -> None:
     for workload in objects.workloads:
         row, replicas = rows.get(workload.full_key), workload.replicas
         if workload.full_key in autoscalers:
-            replicas = autoscalers[workload.full_key].replicas(
-                replicas, 0 if row is None else state.owners[row].replicas
-            )
+            current = 0 if row is None else state.owners[row].replicas
+            replicas = autoscalers[workload.full_key].replicas(replicas, current)
         workload = replace(workload, replicas=replicas, live=None)
         if row is None:
             row = state.add_owner(Owner.from_workload(replace(workload, added=False), created_s=context.now))
@@ -339,9 +331,8 @@ def update_workload(state: ClusterState, owner: int, workload: Workload, default
     annotations = {name: value for name, value in template.annotations.items() if name != RESTARTED_AT}
     stamp = {name: value for name, value in workload.template.annotations.items() if name == RESTARTED_AT}
     unstamped = replace(template, annotations=annotations | stamp)
-    if unstamped.is_same_revision(workload.template) or is_equal_ignoring_defaults(
-        unstamped, workload.template, defaults
-    ):
+    is_same = unstamped.is_same_revision(workload.template)
+    if is_same or is_equal_ignoring_defaults(unstamped, workload.template, defaults):
         workload = replace(workload, template=template)
     else:
         state.records.get_or_create(EarlierTemplates).templates[owner] = template
@@ -406,7 +397,7 @@ KINDS = (
         aliases=("undo",),
         targets="workloads",
         begins="{t}: kubectl rollout undo",
-        begin=undo_rollout,
+        begin=lambda context, owner: roll_back(context.state, owner, context.now),
     ),
     _operation(
         action="force-delete",

@@ -34,15 +34,6 @@ def crash_pod(context: FaultContext, pod: int) -> None:
         context.state.crash(pod, EXIT_KILLED)
 
 
-def stall_pod(context: FaultContext, pod: int) -> None:
-    """Make *pod* stop responding while its containers keep running."""
-    context.state.stall(pod)
-
-
-def unstall_pod(context: FaultContext, pod: int) -> None:
-    context.state.unstall(pod)
-
-
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PodFailure:
     successors: bool = spec(False, doc="Whether replacement pods fail too")
@@ -133,8 +124,8 @@ KINDS = (
         aliases=("unresponsive",),
         begins="{t}: hung",
         ends="{t}: fault ended",
-        begin=stall_pod,
-        end=unstall_pod,
+        begin=lambda context, pod: context.state.stall(pod),  # its containers keep running
+        end=lambda context, pod: context.state.unstall(pod),
     ),
     _pod_fault(
         action="container-kill",

@@ -124,9 +124,8 @@ def _matches_template(selector: FaultSelector, template: PodTemplate) -> bool:
     if selector.namespaces and template.namespace not in selector.namespaces:
         return False
     requirements = (Requirement(e.key, e.operator, e.values) for e in selector.expression_selectors)
-    return selector.label_selectors.items() <= template.labels.items() and all(
-        requirement.matches(template.labels) for requirement in requirements
-    )
+    has_labels = selector.label_selectors.items() <= template.labels.items()
+    return has_labels and all(requirement.matches(template.labels) for requirement in requirements)
 
 
 def _matches_pod(state: ClusterState, pod: int, selector: FaultSelector) -> bool:
@@ -239,14 +238,8 @@ def _find_pod_errors(
     for i, name in enumerate(selector.workloads):
         if not any(matches_workload(name, owner) for owner in state.owners):
             raise_if_left_out(state.cluster.notes, name)
-            owners = [
-                f"{candidate.namespace}/{spelling}"
-                for candidate in state.owners
-                for spelling in (candidate.name, f"{candidate.kind}/{candidate.name}")
-            ]
-            owners = list(
-                dict.fromkeys([*owners, *(f"{candidate.kind}/{candidate.name}" for candidate in state.owners)])
-            )
+            owners = [*(owner.key, f"{owner.namespace}/{owner.kind}/{owner.name}") for owner in state.owners]
+            owners = list(dict.fromkeys([*owners, *(f"{owner.kind}/{owner.name}" for owner in state.owners)]))
             yield from _find_unknown(name, owners, f"{path}.workloads[{i}]", "workload")
     for namespace, pods in selector.pods.items():
         if namespace not in namespaces:

@@ -8,6 +8,7 @@ import itertools
 import math
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
+from operator import attrgetter
 
 import numpy as np
 from numpy.typing import NDArray
@@ -20,6 +21,7 @@ from gxsim.util.kernels.retransmission import MIN_RTO_S, TRIES, retransmission_s
 
 DRAWS = 256  # election timeouts drawn per batch
 STALLED_S = 5.0  # rafthttp closes a connection that is silent for this long (DefaultConnReadTimeout)
+_visible_state = attrgetter("role", "term", "leader", "commit")  # what a VoterChange reports
 
 
 class Timeout(int):
@@ -227,10 +229,9 @@ class RaftCluster:
         """
         if voter.leader != NO_MEMBER:
             leader = self.voters[voter.leader]
-            hears_leader = (
-                self.alive[leader.id] and self.linked[leader.id][voter.id] and leader.role is VoterRole.LEADER
-            )
-            return hears_leader and (voter.role is not VoterRole.LEADER or not voter.rules.check_quorum)
+            is_linked = self.alive[leader.id] and self.linked[leader.id][voter.id]
+            stays = voter.role is not VoterRole.LEADER or not voter.rules.check_quorum
+            return is_linked and leader.role is VoterRole.LEADER and stays
         listened = any(self.linked[voter.id][v.id] for v in following)
         return voter.rules.pre_vote and (voter.rules.check_quorum or not listened)
 
@@ -267,12 +268,7 @@ class RaftCluster:
         for message in messages:
             self._send(message, self.now_s + written_s)
         self._schedule_wake_up(member)
-        if (before.role, before.term, before.leader, before.commit) != (
-            voter.role,
-            voter.term,
-            voter.leader,
-            voter.commit,
-        ):
+        if _visible_state(before) != _visible_state(voter):
             yield VoterChange(self.now_s, before, voter)
 
     def _send(self, message: RaftMessage, time_s: float) -> None:

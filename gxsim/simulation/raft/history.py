@@ -60,15 +60,8 @@ class HistoryRecorder:
         term = group.voters[leader].term if leader != NO_MEMBER else max((v.term for v in alive), default=0)
         believed = bool(alive) and all(v.leader != NO_MEMBER for v in alive)
         commit_s = _commit_s(group.profile, leader, current) if writable else float("inf")
-        row = (
-            max(0.0, round(time_s, 9)),
-            leader,
-            term,
-            max(group.stale_leaders, default=NO_MEMBER),
-            writable,
-            believed,
-            commit_s,
-        )
+        rival = max(group.stale_leaders, default=NO_MEMBER)
+        row = (max(0.0, round(time_s, 9)), leader, term, rival, writable, believed, commit_s)
         if self.rows and self.rows[-1][0] == row[0]:
             self.rows.pop()
         if not self.rows or self.rows[-1][1:] != row[1:]:

@@ -146,11 +146,8 @@ def _find_original_pod(state: ClusterState, pods: list[int], replicas: int) -> i
     for pod in pods:
         free = [holder for holder in originals if ends_s[holder] <= max(0.0, state.pod_created_s[pod])]
         on_its_node = [holder for holder in free if state.pod_node[holder] == state.pod_node[pod]]
-        old = [
-            holder
-            for holder in originals
-            if state.pod_owner[holder] != state.pod_owner[pod] and len(originals) >= replicas
-        ]
+        holders = originals if len(originals) >= replicas else ()
+        old = [holder for holder in holders if state.pod_owner[holder] != state.pod_owner[pod]]
         predecessor = min(on_its_node or free or old, key=ends_s.__getitem__, default=pod)
         originals[pod] = originals.pop(predecessor, pod)
     return originals[pods[-1]]

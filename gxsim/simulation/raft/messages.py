@@ -1,12 +1,11 @@
 """The messages between Raft voters. Terms and indices are as in the Raft paper and etcd-io/raft."""
 
-from dataclasses import dataclass
+from msgspec import Struct
 
 from gxsim.simulation.raft.log import TermRun
 
 
-@dataclass(frozen=True, slots=True)
-class RaftMessage:
+class RaftMessage(Struct, frozen=True):
     """The base class of all messages. Each carries a term."""
 
     sender: int
@@ -14,7 +13,6 @@ class RaftMessage:
     term: int
 
 
-@dataclass(frozen=True, slots=True)
 class PreVote(RaftMessage):
     """Asks whether the receiver would vote for the sender in *term*, which the sender has not entered yet."""
 
@@ -22,7 +20,6 @@ class PreVote(RaftMessage):
     last_index: int
 
 
-@dataclass(frozen=True, slots=True)
 class Vote(RaftMessage):
     """Requests a vote in *term*."""
 
@@ -30,21 +27,18 @@ class Vote(RaftMessage):
     last_index: int
 
 
-@dataclass(frozen=True, slots=True)
 class PreVoteResponse(RaftMessage):
     """The reply to a PreVote. A grant carries the requested term, and a rejection the voter's own."""
 
     granted: bool
 
 
-@dataclass(frozen=True, slots=True)
 class VoteResponse(RaftMessage):
     """The reply to a Vote."""
 
     granted: bool
 
 
-@dataclass(frozen=True, slots=True)
 class Append(RaftMessage):
     """AppendEntries: the entries after (*previous_index*, *previous_term*). *runs* may be empty."""
 
@@ -54,7 +48,6 @@ class Append(RaftMessage):
     commit: int
 
 
-@dataclass(frozen=True, slots=True)
 class AppendResponse(RaftMessage):
     """Accepts entries up to *index*, or rejects them with the last index at which the logs may agree."""
 
@@ -63,13 +56,11 @@ class AppendResponse(RaftMessage):
     hint_term: int = 0
 
 
-@dataclass(frozen=True, slots=True)
 class Heartbeat(RaftMessage):
     """A leader's heartbeat. *commit* never exceeds what the receiver has acknowledged."""
 
     commit: int
 
 
-@dataclass(frozen=True, slots=True)
 class HeartbeatResponse(RaftMessage):
     """A follower's reply to a heartbeat."""

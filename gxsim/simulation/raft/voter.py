@@ -169,11 +169,8 @@ def become_follower(voter: Voter, term: int, leader: int, timeout: int) -> Voter
 
 def _become_candidate(voter: Voter, timeout: int) -> Outcome:
     """Enter the next term as a candidate and request votes from all other voters."""
-    voter = become_follower(voter, voter.term + 1, NO_MEMBER, timeout)._replace(
-        vote=voter.id,
-        role=VoterRole.CANDIDATE,
-        granted=frozenset((voter.id,)),
-    )
+    voter = become_follower(voter, voter.term + 1, NO_MEMBER, timeout)
+    voter = voter._replace(vote=voter.id, role=VoterRole.CANDIDATE, granted=frozenset((voter.id,)))
     if voter.rules.quorum == 1:
         return _become_leader(voter, timeout)
     return voter, _to_others(voter, Vote, voter.term, voter.log.last_term, voter.log.last_index)
@@ -182,14 +179,10 @@ def _become_candidate(voter: Voter, timeout: int) -> Outcome:
 def _become_leader(voter: Voter, timeout: int) -> Outcome:
     """Become leader and append the empty entry of the new term."""
     last = voter.log.last_index
-    progress = tuple(
-        Progress(match=last if i == voter.id else 0, next=last + 1, heard=i == voter.id)
-        for i in range(voter.rules.voters)
-    )
-    voter = become_follower(voter, voter.term, voter.id, timeout)._replace(
-        vote=voter.id, role=VoterRole.LEADER, progress=progress
-    )
-    return propose(voter)
+    progress = [Progress(next=last + 1)] * voter.rules.voters
+    progress[voter.id] = Progress(match=last, next=last + 1, heard=True)
+    voter = become_follower(voter, voter.term, voter.id, timeout)
+    return propose(voter._replace(vote=voter.id, role=VoterRole.LEADER, progress=tuple(progress)))
 
 
 def _on_vote_request(voter: Voter, message: PreVote | Vote, timeout: int) -> Outcome:
@@ -345,9 +338,8 @@ def _acknowledge(voter: Voter, sender: int, index: int) -> Voter:
     if index <= progress.match < progress.next and progress.heard and not (progress.probing or progress.paused):
         return voter  # the response to an append that only announced a commit
     match = max(progress.match, index)
-    return _with_progress(
-        voter, sender, Progress(match=match, next=max(progress.next, match + 1), heard=True, probing=False)
-    )
+    progress = Progress(match=match, next=max(progress.next, match + 1), heard=True, probing=False)
+    return _with_progress(voter, sender, progress)
 
 
 def _advance_commit(voter: Voter) -> Voter:

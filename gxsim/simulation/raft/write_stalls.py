@@ -59,12 +59,8 @@ def slow_commit_s(
     """
     voters = len(nodes)
     delays_s = write_delays(state.degradations.open, now, np.array(nodes), np.array(pods or [OUTSIDE] * voters))
-    by_leader_s = commit_latency(
-        np.zeros((voters, voters)),
-        np.array(up),
-        persist_s=delays_s,
-        leader_writes_first=profile.leader_writes_first,
-    )
+    links_s, writes_first = np.zeros((voters, voters)), profile.leader_writes_first
+    by_leader_s = commit_latency(links_s, np.array(up), persist_s=delays_s, leader_writes_first=writes_first)
     delay_s = float(by_leader_s.min())
     return profile.persist_s + delay_s if 0 < delay_s < math.inf else 0.0
 

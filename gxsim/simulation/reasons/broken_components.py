@@ -21,9 +21,8 @@ def explain_stopped_component(state: ClusterState, components: Sequence[str] = t
     for name in filter(broken.stopped.__contains__, components):
         evidence = Reason(ReasonCode.OPERATOR_UNAVAILABLE)
         if pod := next(iter(broken.pods.get(name, {}).values()), None):
-            evidence = Reason(
-                ReasonCode.STATIC_POD_BROKEN, state.pod_names[pod.row], {"status": pod.status or "not Ready"}
-            )
+            details = {"status": pod.status or "not Ready"}
+            evidence = Reason(ReasonCode.STATIC_POD_BROKEN, state.pod_names[pod.row], details)
         return evidence.wrap(STOPPED_CODES[name], name)
     return None
 
