@@ -179,11 +179,8 @@ def _admission_problem(
     used: UsageByQuota = reduce(add_usage, usage_by_object.values(), {})
     sizes = [object_usage(obj).get("requests.storage") for obj in (objects.get(key), result) if obj]
     is_resized = len({size.value for size in sizes if size}) > 1 or key not in objects
-    denial = (
-        limit_range.check_limit_ranges(result, [obj for obj in namespace_policies if obj["kind"] == "LimitRange"])
-        if is_resized
-        else None
-    )
+    limit_ranges = [obj for obj in namespace_policies if obj["kind"] == "LimitRange"]
+    denial = limit_range.check_limit_ranges(result, limit_ranges) if is_resized else None
     denial = denial or check_exceeded(
         quotas, used, usage_increase(usage_by_object.get(key, {}), usage_by_quota(quotas, result))
     )

@@ -73,11 +73,10 @@ def with_control_plane_nodes(model: Model, cluster: Cluster) -> tuple[Model, tup
         return model, ()
     pods_by_program = _control_plane_pods(cluster.pods)
     original = model.control_plane
-    api_servers = (
-        MemberLocations(original.servers, original.servers_outside)
-        if original.servers
-        else _find_api_servers(cluster, pods_by_program)
-    )
+    if original.servers:
+        api_servers = MemberLocations(original.servers, original.servers_outside)
+    else:
+        api_servers = _find_api_servers(cluster, pods_by_program)
     if not api_servers.nodes:
         return model, (_note("Control plane", _external_reason(cluster), ABOUT_NODE_FAILURE),)
     etcd = _find_etcd(cluster, api_servers, pods_by_program)

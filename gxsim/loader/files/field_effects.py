@@ -32,9 +32,7 @@ _PROGRAM_FIELDS = frozenset(
 )
 _OWN_METADATA = re.compile(r"is-default-class|paused-replicas|hibernation|^gxsim/")  # keys that gxsim reads
 _NAMESPACE_RULE = re.compile(r"pod-security\.kubernetes\.io/enforce$|inject|istio\.io/rev|node-selector")
-_SIDECAR_SIZES = frozenset(
-    key for injector in INJECTORS if injector.inherits_annotations for key in injector.annotations.values()
-)
+_SIDECAR_SIZES = frozenset(*injector.annotations.values() for injector in INJECTORS if injector.inherits_annotations)
 _LENIENT_VALUES = ("", "privileged", "disabled", "false")
 
 _FREE_TEXT_FIELDS = frozenset({"annotations", "labels", "args", "command", "env", "image"})

@@ -289,11 +289,7 @@ def _notes_on_pods_with_data(model: Model, cluster: Cluster, document: Document)
                 continue
             name, _, ordinal = pod.rpartition("-")
             if not (ordinal.isdigit() and name in stateful_sets) or (pods and {*pods}.isdisjoint(store.pods_with_data)):
-                what = (
-                    f"pod of StatefulSet {store.workload}"
-                    if stateful_sets
-                    else f"Deployment or bare pod {store.workload}"
-                )
+                what = f"{'pod of StatefulSet' if stateful_sets else 'Deployment or bare pod'} {store.workload}"
                 raise document.error((*path, position), f"{pod!r} is not a {what}; {suggest_name(pod, pods)}")
             yield UnknownReference((*path[1:], position), "pod", pod, pods, store.pods_with_data).note(document)
 

@@ -109,9 +109,7 @@ def _label(second: int, step_s: int, new_day: bool) -> str:
 def all_marks(result: Result) -> list[tuple[float, str]]:
     """Return the time and label of each node failure, detection, eviction and recovery, and of other faults."""
     failures = NODE_LOSSES.read(result.tables)
-    moments = [
-        mark for row in failures for mark in zip((row.lost_s, row.noticed_s, row.back_s), NODE_MARKS, strict=True)
-    ]
+    moments = [*zip((row.lost_s, row.noticed_s, row.back_s), NODE_MARKS, strict=True) for row in failures]
     evicted = [fate.evicted_s for fate in PODS.read(result.tables) if fate.evicted_s is not None]
     moments += [(min(evicted), "evicted")] if evicted else []
     lost = {row.node for row in failures}

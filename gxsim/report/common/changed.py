@@ -47,11 +47,9 @@ def list_plan_assumptions(changes: Sequence[AppliedChange]) -> list[str]:
 def count_steps(steps: int, migrations: int) -> str:
     """Count the *steps* of a plan, and those of them that belong to *migrations*."""
     text = counted(steps, "step")
-    return (
-        f"{text}, of which {migrations} {plural(migrations, 'belongs', 'belong')} to a migration"
-        if migrations
-        else text
-    )
+    if not migrations:
+        return text
+    return f"{text}, of which {migrations} {plural(migrations, 'belongs', 'belong')} to a migration"
 
 
 def _describe_progress(plan: AppliedPlan) -> str:

@@ -45,11 +45,8 @@ def describe_refusal(subject: str, count: int, why: str, *, is_unknown: bool = F
 def describe_new_nodes(nodes: Sequence[NewNodeRow], *, with_price: bool = True) -> str:
     """Say which *nodes* are added, how long they take to start, and what they cost."""
     types = Counter(node.instance_type or "node" for node in nodes)
-    what = (
-        f"{len(nodes)} × {next(iter(types))}"
-        if len(types) == 1 and "node" not in types
-        else counted(len(nodes), "node")
-    )
+    has_one_type = len(types) == 1 and "node" not in types
+    what = f"{len(nodes)} × {next(iter(types))}" if has_one_type else counted(len(nodes), "node")
     pools = list(dict.fromkeys(node.pool for node in nodes))
     where = f"pool {pools[0]}" if len(pools) == 1 else counted(len(pools), "pool")
     added = [node for node in nodes if not node.replaces]

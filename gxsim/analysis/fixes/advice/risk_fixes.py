@@ -179,9 +179,7 @@ class RiskFixes:
 
     def _describe_concern(self, risk: RiskRecord) -> TreatedRisk:
         proposals = self.adviser.propose(self._get_trouble(risk))
-        objections = dict.fromkeys(
-            item for proposal in proposals for step in proposal.steps for item in step.objections
-        )
+        objections = dict.fromkeys(*step.objections for proposal in proposals for step in proposal.steps)
         return TreatedRisk(
             risk.subject,
             risk.origin.harm if risk.origin else "",

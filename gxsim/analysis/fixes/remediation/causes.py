@@ -1,7 +1,7 @@
 """The causes for which ``propose_fix`` names a fix, and how to find the cause of an outage after a failure."""
 
 from collections.abc import Collection, Iterable, Sequence
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from msgspec import Struct
 
@@ -26,9 +26,7 @@ from gxsim.simulation.dependencies.single_points import SinglePoints
 from gxsim.simulation.reasons import list_reasons
 from gxsim.simulation.results.events import is_out_of_memory
 from gxsim.simulation.results.overloads import Shortage
-
-if TYPE_CHECKING:  # the capacity commands do not load the judge
-    from gxsim.analysis.failures.targets.root_causes import RootCause
+lazy from gxsim.analysis.failures.targets.root_causes import RootCause  # the capacity commands do not load the judge
 
 
 class TooFewPods(NamedTuple):

@@ -45,11 +45,8 @@ def plan_control_plane(
     model, old = start.case.model, ControlPlaneLayout.from_start(start)
     outside = model.control_plane.servers_outside if model.control_plane.servers else start.external_etcd_members
     api = _pick_nodes(start, old.api, count - outside, old.etcd, leaving, may_move=may_move)
-    etcd = (
-        _pick_nodes(start, old.etcd, count - start.external_etcd_members, api or (), leaving, may_move=may_move)
-        if old.etcd
-        else ()
-    )
+    members = count - start.external_etcd_members
+    etcd = _pick_nodes(start, old.etcd, members, api or (), leaving, may_move=may_move) if old.etcd else ()
     return None if api is None or etcd is None else ControlPlaneLayout(api, etcd)
 
 

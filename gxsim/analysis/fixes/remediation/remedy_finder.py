@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 from fnmatch import fnmatchcase
 from functools import cached_property
 from itertools import chain
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from gxsim.analysis.fixes.migration.files import InputObjects
 from gxsim.analysis.fixes.remediation.known_remedies import KnownRemedy
@@ -60,13 +60,11 @@ from gxsim.model.k8s.remedy_entry import (
 from gxsim.model.k8s.volume_drivers import STATIC_PROVISIONER
 from gxsim.simulation.reasons import ReasonCode, list_reasons
 from gxsim.util.nested_fields import mapping_at
+lazy from gxsim.analysis.failures.targets.applications import Applications
+lazy from gxsim.analysis.failures.targets.judge import Judgement
+lazy from gxsim.analysis.failures.targets.root_causes import Harm, RootCause
 lazy from gxsim.analysis.fixes.remediation.remedy_files import with_stages
-
-if TYPE_CHECKING:  # the capacity commands do not load the simulator
-    from gxsim.analysis.failures.targets.applications import Applications
-    from gxsim.analysis.failures.targets.judge import Judgement
-    from gxsim.analysis.failures.targets.root_causes import RootCause
-
+lazy from gxsim.simulation.storage.replica_disks import ReplicaDisks  # the capacity commands do not load the simulator
 
 RELEASE_LABELS = ("app.kubernetes.io/instance", "release")
 EDITABLE_KINDS = ("Deployment", "StatefulSet")
@@ -112,8 +110,6 @@ class RemedyFinder:
 
     def for_cause(self, cause: RootCause, applications: Applications) -> list[KnownRemedy]:
         """Return the remedies that may end the outage *cause*, with settings before migrations."""
-        from gxsim.analysis.failures.targets.root_causes import Harm  # its module loads the simulator
-
         if cause.harm is not Harm.OUTAGE:
             return []
 
@@ -571,8 +567,6 @@ def _count_data_members(state: ClusterState, subject: RemedySubject) -> int:
 
 def _count_storage_domains(state: ClusterState, subject: RemedySubject) -> int | None:
     """Count the failure domains that have a copy of the volume, or can take one."""
-    from gxsim.simulation.storage.replica_disks import ReplicaDisks  # the capacity commands do not load the simulator
-
     if subject.provider and subject.provider.settings.layout == STRIPES:
         return len(subject.provider.domains)
     if subject.pvc and (count := ReplicaDisks(state, subject.objects).count_possible_replicas(subject.pvc.key)):

@@ -5,7 +5,7 @@ anything.
 """
 
 from collections.abc import Iterable, Iterator, Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import numpy as np
 
@@ -53,9 +53,7 @@ from gxsim.model.spec.model import Model
 from gxsim.model.spec.storage import Backup
 from gxsim.simulation.raft.control_plane_roles import control_plane_roles
 from gxsim.util.nested_fields import text_at
-
-if TYPE_CHECKING:  # commands that only propose fixes do not load the simulator
-    from gxsim.analysis.failures.outage.outages import RunSubjects
+lazy from gxsim.analysis.failures.outage.outages import RunSubjects  # proposing fixes needs no simulator
 
 NEEDS_REPLICATION = (
     ObjectionCode.LOCAL_DATA,

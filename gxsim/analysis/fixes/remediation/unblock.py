@@ -56,6 +56,7 @@ from gxsim.model.k8s.node_pool import PoolRefusal
 from gxsim.model.spec.model import Model
 from gxsim.simulation.raft.control_plane_roles import control_plane_roles
 from gxsim.util.units import counted, listed
+lazy from gxsim.analysis.fit.placement.scattered_capacity import find_pod_moves  # start-up time
 lazy from gxsim.analysis.fixes.remediation.replica_trials import (
     ReplicaPrecheck,
     ReplicaTrial,
@@ -128,7 +129,6 @@ class Unblocker:
         """Put moves of running pods before the new nodes of *proposal*, if its Pending pods then all have a node."""
         if not all(step.like for step in proposal.steps):
             return proposal
-        from gxsim.analysis.fit.placement.scattered_capacity import find_pod_moves  # start-up time
 
         state = self.state
         pending = [pod for pod in state.pending_pods() if self.name_workload(state, pod) in proposal.workloads]

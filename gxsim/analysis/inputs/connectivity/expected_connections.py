@@ -113,11 +113,7 @@ def _check_pairs(
     pairs = sum(len(sources) * len(targets) for sources, targets in directions)
     if pairs and lacks_policies(connections.parties.state.cluster, [*chain(*directions[0])]):
         return _LineOutcome(UNKNOWN, pairs, failing=pairs, why=NOT_IN_SNAPSHOT)
-    groups = (
-        group
-        for sides in directions
-        for group in pairs_by_verdict(connections, locations, sides, asked=asked, where=where)
-    )
+    groups = (*pairs_by_verdict(connections, locations, sides, asked=asked, where=where) for sides in directions)
     wrong = sorted((group for group in groups if group.verdict != expected), key=lambda group: group.verdict == UNKNOWN)
     if not wrong:
         return _LineOutcome(HOLDS, pairs, failing=0, why="")
@@ -136,12 +132,7 @@ def match_peers(parties: ConnectionPeers, patterns: Sequence[str], where: str) -
 
     *where* locates the patterns in errors.
     """
-    matches = (
-        party
-        for pattern in patterns
-        if not parties.lacking_namespace(pattern)
-        for party in parties.matching(pattern, where)
-    )
+    matches = (*parties.matching(pattern, where) for pattern in patterns if not parties.lacking_namespace(pattern))
     return list({party.vertex: party for party in matches}.values())
 
 

@@ -68,10 +68,9 @@ def find_local_traffic_notes(health: Health) -> Iterator[Note]:
         served_nodes = state.pod_node[service_pod_mask(state, service) & serving]
         is_stranded = serving & (state.pod_created_s > 0) & ~np.isin(state.pod_node, served_nodes)
         owners = [
-            owner
+            *graph.workloads.get(dependency.source, ())
             for dependency in graph.dependencies
             if dependency.target == service_vertex(service.key) and dependency.kind != TELEMETRY
-            for owner in graph.workloads.get(dependency.source, ())
         ]
         pods = np.flatnonzero(is_stranded & np.isin(pod_top_owners(state), owners)).tolist()
         if pods and len(served_nodes):  # without any endpoint, the graph shows the outage

@@ -114,11 +114,8 @@ class IngressProxy:
         """
         service = self.entry.service
         if self.tries != 1 and not has_station:
-            origin = (
-                f"configured in Ingress {self.ingress}"
-                if names.TRIES in self.values
-                else "the default of ingress-nginx"
-            )
+            is_configured = names.TRIES in self.values
+            origin = f"configured in Ingress {self.ingress}" if is_configured else "the default of ingress-nginx"
             yield _note(ASSUMED, f"a proxy tries {self.tries or 'all'} pods of {service}", origin)
         elif self.is_nginx and self.is_shared and not has_station:
             yield _note(ASSUMED, f"a proxy tries one pod of {service}", "other Services also call it")

@@ -300,9 +300,7 @@ def _check_probes(single_failures: SingleFailures) -> Iterator[Caveat]:
     These are liveness probes that a failure can trip, and readiness probes that a control-plane node failure can trip.
     """
     failover_nodes = single_failures.replicas.failover_nodes
-    control_plane_parts = {
-        part for node in single_failures.start.roles.nodes for part in failover_nodes.parts_affecting(node)
-    }
+    control_plane_parts = {*failover_nodes.parts_affecting(node) for node in single_failures.start.roles.nodes}
     workloads = set[str]()
     for dependency in single_failures.probed_dependencies:
         parts = single_failures.probes.parts[dependency.source]
@@ -334,11 +332,8 @@ def _check_external_dependencies(single_failures: SingleFailures) -> Iterator[Ca
     without_pods = {service_vertex(service.key) for service in services if not service.selector}.difference(
         single_failures.subjects.all
     )
-    dependencies = (
-        dependency
-        for vertex in graph.with_dependencies(single_failures.subjects.reported)
-        for dependency in graph.direct_dependencies(vertex)
-    )
+    needed = graph.with_dependencies(single_failures.subjects.reported)
+    dependencies = (*graph.direct_dependencies(vertex) for vertex in needed)
     called = {
         dependency.target
         for dependency in dependencies

@@ -63,9 +63,7 @@ class ClusterTimers:
         if dependency.kind not in (READY, ALIVE):
             return 0.0
         timings = (self._timings[pod] for pod in self._pods[dependency.source])
-        probes = [
-            probe for timing in timings for probe in (timing.readiness if dependency.kind == READY else timing.liveness)
-        ]
+        probes = [*(timing.readiness if dependency.kind == READY else timing.liveness) for timing in timings]
         probe_s = min(probe.period_s * (probe.failure_threshold - 0.5) for probe in probes or [Probe()])
         return float(round((dependency.older_than_s or 0.0) + probe_s))
 

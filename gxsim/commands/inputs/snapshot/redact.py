@@ -61,11 +61,9 @@ class _Redactor:
     def _redact(self, original: Any, masked: Any, field: str = "") -> Any:
         """Return the content of *field*, given its *original* and its *masked* form."""
         if isinstance(masked, str):
-            return (
-                self._redact_text(original, masked, field)
-                if _URL_FIELD.fullmatch(field)
-                else self._mark(original, masked)
-            )
+            if _URL_FIELD.fullmatch(field):
+                return self._redact_text(original, masked, field)
+            return self._mark(original, masked)
         if isinstance(masked, list):
             return [self._redact(*versions, field) for versions in zip(original, masked, strict=True)]
         if not isinstance(masked, dict) or field == "managedFields":

@@ -503,11 +503,8 @@ def ingress_annotations(value: Any, context: Context) -> Any:
         elif label == IMPACT_CLASS_ANNOTATION:
             kept[label] = _impact_class(annotation_value, context)
         elif label in WITH_VALUE:
-            kept[label] = (
-                annotation_value
-                if CONDITIONS.issuperset(annotation_value.split())
-                else setting(annotation_value, context)
-            )
+            lists_conditions = CONDITIONS.issuperset(annotation_value.split())
+            kept[label] = annotation_value if lists_conditions else setting(annotation_value, context)
         else:
             domain, _, rest = label.partition("/")
             kept[f"{domain}/{name(rest, context)}"] = ""

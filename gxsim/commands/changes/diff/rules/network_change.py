@@ -182,12 +182,7 @@ def _newly_open_ports(before: OpenPorts, after: OpenPorts) -> tuple[PortSet, boo
 
 def _cidrs(side: ClusterNetwork) -> set[str]:
     """Return the CIDRs in the ipBlocks of the enforced policies, except those for all addresses."""
-    rules = (
-        rule
-        for policy in side.policies.in_force
-        for direction in (INGRESS, EGRESS)
-        for rule in policy.rules(direction) or ()
-    )
+    rules = (*(policy.rules(direction) or ()) for policy in side.policies.in_force for direction in (INGRESS, EGRESS))
     blocks = (block for rule in rules if rule.peers for block in rule.peers.blocks)
     return {cidr for block in blocks for cidr in (block.cidr, *block.excepted) if not cidr.endswith("/0")}
 

@@ -100,8 +100,6 @@ def _is_cut_off(health: Health, outage: Outage) -> bool:
 
 def _outlasts(outage: Outage, health: Health, vertices: Iterable[Vertex]) -> bool:
     """Return True if *outage* goes on well after all *vertices* have their own pods back."""
-    intervals = (
-        interval for vertex in vertices for interval in health.unhealthy_intervals(health.intrinsic(vertex), BEGIN_S)
-    )
+    intervals = (*health.unhealthy_intervals(health.intrinsic(vertex), BEGIN_S) for vertex in vertices)
     recovered_s = max((interval.to_s for interval in intervals if interval.state == FAILS), default=-inf)
     return outage.intervals[-1].to_s > recovered_s + NODE_TIMING_TOLERANCE_S

@@ -260,7 +260,5 @@ def _yaml_files(top: Path, charts: set[Path]) -> Iterator[Path]:
 def _keys(file: Path) -> set[str]:
     """Return the top-level keys of a YAML file; none if it cannot be read."""
     with suppress(ScenarioError):
-        return {
-            key for document in read_documents([file]) if isinstance(document.value, dict) for key in document.value
-        }
+        return {*document.value for document in read_documents([file]) if isinstance(document.value, dict)}
     return set()

@@ -1,7 +1,7 @@
 """Report whether a change of replicas, fields or nodes is safe."""
 
 import math
-from collections import Counter, defaultdict
+from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
@@ -62,6 +62,7 @@ from gxsim.report.text.name_lists import current_name_lists
 from gxsim.report.text.table_drawing import draw_table
 from gxsim.simulation.reasons import Cause
 from gxsim.simulation.results.node_pools import uncertain_workloads
+from gxsim.util.grouping import group_by
 from gxsim.util.sentences import Option, Sentence, gxsim_command
 
 MAX_SIMILAR_FINDINGS = 2
@@ -310,9 +311,7 @@ def _is_pending_uncertain(difference: Difference) -> bool:
 
 def _summary_grid(all_findings: Iterable[Finding]) -> Grid:
     """Tabulate the findings, worst first. Many of the same rule and effect share the row of the worst."""
-    groups = defaultdict(list)
-    for finding in all_findings:
-        groups[finding.severity, finding.rule, finding.verdict].append(finding)
+    groups = group_by(all_findings, lambda finding: (finding.severity, finding.rule, finding.verdict))
     rows = []
     for (severity, *_), findings in groups.items():
         is_merged = len(findings) > max(MAX_SIMILAR_FINDINGS, current_name_lists().min_names)

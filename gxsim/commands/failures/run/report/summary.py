@@ -372,8 +372,5 @@ def _describe_node(impact: Impact, step: CausalStep) -> str:
         return f"the fault {step.reason.object} exhausts the memory of {node}"
     if step.reason.code is ReasonCode.NODE_CORDONED:
         return f"{with_node_noun(node)} is cordoned"
-    return (
-        f"{with_node_noun(node)} is cut off from the control plane"
-        if step.reason.code is ReasonCode.NODE_PARTITIONED
-        else ""
-    )
+    is_partitioned = step.reason.code is ReasonCode.NODE_PARTITIONED
+    return f"{with_node_noun(node)} is cut off from the control plane" if is_partitioned else ""

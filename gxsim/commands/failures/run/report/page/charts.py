@@ -3,7 +3,7 @@
 from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import numpy as np
 from numpy.typing import NDArray
@@ -28,9 +28,7 @@ from gxsim.simulation.results.quorum import QuorumSeries
 from gxsim.simulation.results.services import SERVICE_INTERVALS, ServiceIntervalRow
 from gxsim.util.grouping import group_by
 from gxsim.util.kernels.quorum import majority
-
-if TYPE_CHECKING:
-    from gxsim.fabric.series import LedgerSeries
+lazy from gxsim.fabric.series import LedgerSeries
 
 CONDITIONS = {  # colour and hatching, in stacking order
     ANSWERING: ("answering", False),

@@ -37,6 +37,7 @@ from gxsim.simulation.results.quorum import QuorumSeries
 from gxsim.simulation.results.services import SERVICES, ServiceEndpointsRow
 from gxsim.simulation.results.workloads import NODE_LOSSES
 from gxsim.util.kernels.quorum import majority
+lazy from gxsim.commands.failures.run.report.page.overview import OverviewRow, draw_overview
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
@@ -146,8 +147,6 @@ def figure(result: Result, title: str = "") -> Figure:
     'Baseline'
     >>> overview.savefig("overview.png")
     """
-    from gxsim.commands.failures.run.report.page.overview import OverviewRow, draw_overview
-
     rows = []
     for chart in charts(result):
         if chart.overview:
