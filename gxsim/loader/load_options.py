@@ -7,13 +7,15 @@ Python calls that repeat an input, follow from these fields.
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, fields
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from msgspec import Struct
 
 from gxsim.util.shell_command import command_words
-lazy from gxsim.loader.files.in_memory import Document
-lazy from gxsim.model.k8s.scheduler_policy import Policy
+
+if TYPE_CHECKING:
+    from gxsim.loader.files.in_memory import Document
+    from gxsim.model.k8s.scheduler_policy import Policy
 
 
 class LoadFlag(Struct, frozen=True):
