@@ -187,6 +187,14 @@ def test_new_nodes_have_the_labels_that_all_members_share(load):
     assert "rack" not in labels
 
 
+@pytest.mark.parametrize(("labels", "tier"), [({}, None), ({"tier": "silver"}, "silver")])
+def test_new_nodes_lack_a_label_that_the_node_pool_no_longer_sets(load, labels, tier):
+    member = karpenter_node("one", labels={"team": "shop", "tier": "gold"})
+    (pool,) = load(member, node_pool(labels={"tier": "gold"}), node_pool(labels=labels)).cluster.node_pools
+    new = pool.offerings[0].node
+    assert (new.labels["team"], new.labels.get("tier")) == ("shop", tier)
+
+
 def test_an_empty_auto_mode_pool_has_the_labels_and_disk_of_auto_mode(load):
     manifest = node_pool(types=("g5.xlarge",))
     manifest["spec"]["template"]["spec"]["nodeClassRef"] = {"kind": "NodeClass", "name": "default"}
