@@ -77,7 +77,7 @@ bench-scheduler: $(READY)  ## placement beside the real kube-scheduler; or NODES
 	@$(BIN)/python -m tests.e2e benchmark $(if $(NODES),--nodes $(NODES))
 
 validate: $(READY)  ## replay every recording of the real components
-	$(BIN)/gxsim validate tests/truth $(wildcard $(SHARED)/truth)
+	$(BIN)/gxsim validate tests/truth $(wildcard $(addprefix $(SHARED)/truth/,connectivity fabric_performance fault_trees))
 
 fit: $(READY)  ## print the costs of a Fabric peer, fitted to published measurements; or TABLE=yours.csv
 	$(BIN)/python benchmarks/fit_ledger.py $(TABLE)
