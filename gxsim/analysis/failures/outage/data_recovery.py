@@ -33,7 +33,7 @@ REASONS = {
 
 
 def detect_lost_data(run: ObservedRun) -> Iterator[Impact]:
-    """Yield the worst loss of each store in *run*, and the lost PVCs that belong to no store."""
+    """Yield the worst loss of each store in *run*, and the lost PVCs that no store holds or has copied."""
     disks = run.state.records.read(LostDisks)
     if not (disks.has_losses or run.state.storage.deletions):
         return
@@ -45,8 +45,9 @@ def detect_lost_data(run: ObservedRun) -> Iterator[Impact]:
     recoveries.sort(key=lambda recovery: recovery.severity)
     yield from map(recovery_impact, {recovery.workload: recovery for recovery in recoveries}.values())
     held = {claim for member in holders.members for claim in member.claims}
+    unused = run.state.storage.claims.keys() - held - run.state.cluster.retired_pvcs
     for volume in disks.volumes.values():
-        if volume.claim in run.state.storage.claims and volume.claim not in held:
+        if volume.claim in unused:
             reason = Reason(ReasonCode.NODE_DISK_LOST, run.state.nodes[volume.node].name)
             yield Impact(object_ref(volume.claim, PVC), Effect.DATA_LOST, reason)
 

@@ -141,7 +141,10 @@ def build_edited_cluster(
     cluster, required = with_required_objects(cluster, edited, present.workloads)
     cluster = with_pod_security(cluster, model, after, running or ClusterBeforeEdit(present, before))
     cluster = drop_rejected_pods(cluster, {pod.key for pod in present.pods})
-    cluster = replace(cluster, software=model.software, retired_groups=present.retired_groups)
+    retired_pvcs = present.retired_pvcs.union(_list_retired_pvcs(present, cluster))
+    cluster = replace(
+        cluster, software=model.software, retired_groups=present.retired_groups, retired_pvcs=retired_pvcs
+    )
     if removal:
         cluster = retire_groups(cluster, removal.groups, removal.nodes)
     cluster = _with_launched_nodes(with_node_pools(cluster, in_apply_order(after), model), present, before, removal)
@@ -155,6 +158,17 @@ def build_edited_cluster(
         ),
     )
     return with_instance_managers(_outdate_statuses(cluster, present, {*before} ^ {*after}))
+
+
+def _list_retired_pvcs(present: Cluster, cluster: Cluster) -> Iterator[str]:
+    """Yield the keys of the PVCs of each store in *present* that *cluster* has replaced and no longer runs."""
+    retired = {item.old_key for item in cluster.replacements} - {workload.key for workload in cluster.workloads}
+    for store in (workload for workload in present.workloads if workload.key in retired):
+        if not store.claim_templates:  # Otherwise a shared PVC holds other files, such as dumps, which nobody copies.
+            yield from store.template.persistent_claim_keys
+        for ordinal in range(store.first_ordinal, store.first_ordinal + store.replicas):
+            for template in store.claim_templates:
+                yield f"{store.namespace}/{store.pvc_name(template, f'{store.name}-{ordinal}')}"
 
 
 def _outdate_statuses(cluster: Cluster, present: Cluster, changed: Collection[Document]) -> Cluster:
