@@ -144,6 +144,15 @@ def test_whatif_rolls_out_only_real_changes(tmp_path: Path, change: dict[str, st
     assert bool(gxsim.diff(path, [path, manifest]).replaced) == rolls_out
 
 
+@pytest.mark.parametrize(("change", "rolls_out"), [({}, False), ({"secret": "rotated"}, True)])
+def test_a_snapshot_of_manifests_rolls_out_only_real_changes(
+    tmp_path: Path, change: dict[str, str], rolls_out: bool
+) -> None:
+    path = b.write_list(tmp_path / "cluster.json", redact([b.node("a"), web(), storage_class()]).objects)
+    result = gxsim.whatif(path, apply=str(b.write_yaml(tmp_path / "web.yaml", [web(**change)])))
+    assert (set(result.after.state.pod_names) != set(result.before.state.pod_names)) == rolls_out
+
+
 def old_snapshot() -> list[Object]:
     """Return the cluster as releases without digests saved it."""
     return [mask_object(obj) for obj in cluster()]
