@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
 # Attributes of results that decide the exit code of their command.
-VERDICT_ATTRIBUTES = ("verdict", "passed", "fails", "is_outage", "is_safe", "allowed")
+VERDICT_ATTRIBUTES = ("verdict", "passed", "fails", "fails_on", "is_outage", "is_safe", "allowed")
 FORWARDED_ATTRIBUTES = (*VERDICT_ATTRIBUTES, "plan")
 AFTER_HINT = 'Afterwards: .after is the cluster, and .capacity("pool") compares it with today.'
 TRYING_FIXES = "Trying fixes…"
@@ -57,6 +57,7 @@ class Reply[ResultT: Result](TableAttributes):
     verdict: Verdict
     passed: bool
     fails: bool
+    fails_on: Callable[..., bool]
     is_outage: bool
     is_safe: bool
     allowed: bool

@@ -179,6 +179,13 @@ def test_a_wrong_name_gets_the_nearest_one(cluster, ask, error, nearest):
         ask(cluster())
 
 
+def test_an_answer_has_the_gate_of_its_result(cluster):
+    shop = cluster()
+    failure = shop.lose("node-1", advise=False)
+    assert (failure.fails_on(), failure.fails_on("never")) == (True, False)
+    assert not hasattr(shop.capacity(), "fails_on")
+
+
 def test_tab_completes_the_tables(cluster):
     assert {"services", "pods", "advice", "plot", "is_outage"} <= set(dir(cluster().lose("node-1")))
 

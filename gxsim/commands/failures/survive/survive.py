@@ -101,6 +101,7 @@ def survive(
     -------
     Survival
         Its table ``applications`` has the worst outcome for each application, and ``survival`` one row per failure.
+        ``fails_on()`` is True if ``gxsim survive`` would exit with 1, and takes a choice of ``--fail-on``.
 
     Raises
     ------
