@@ -13,33 +13,33 @@ class RaftMessage(Struct, frozen=True):
     term: int
 
 
-class PreVote(RaftMessage):
+class PreVote(RaftMessage, frozen=True):
     """Asks whether the receiver would vote for the sender in *term*, which the sender has not entered yet."""
 
     last_term: int
     last_index: int
 
 
-class Vote(RaftMessage):
+class Vote(RaftMessage, frozen=True):
     """Requests a vote in *term*."""
 
     last_term: int
     last_index: int
 
 
-class PreVoteResponse(RaftMessage):
+class PreVoteResponse(RaftMessage, frozen=True):
     """The reply to a PreVote. A grant carries the requested term, and a rejection the voter's own."""
 
     granted: bool
 
 
-class VoteResponse(RaftMessage):
+class VoteResponse(RaftMessage, frozen=True):
     """The reply to a Vote."""
 
     granted: bool
 
 
-class Append(RaftMessage):
+class Append(RaftMessage, frozen=True):
     """AppendEntries: the entries after (*previous_index*, *previous_term*). *runs* may be empty."""
 
     previous_index: int
@@ -48,7 +48,7 @@ class Append(RaftMessage):
     commit: int
 
 
-class AppendResponse(RaftMessage):
+class AppendResponse(RaftMessage, frozen=True):
     """Accepts entries up to *index*, or rejects them with the last index at which the logs may agree."""
 
     index: int
@@ -56,11 +56,11 @@ class AppendResponse(RaftMessage):
     hint_term: int = 0
 
 
-class Heartbeat(RaftMessage):
+class Heartbeat(RaftMessage, frozen=True):
     """A leader's heartbeat. *commit* never exceeds what the receiver has acknowledged."""
 
     commit: int
 
 
-class HeartbeatResponse(RaftMessage):
+class HeartbeatResponse(RaftMessage, frozen=True):
     """A follower's reply to a heartbeat."""
