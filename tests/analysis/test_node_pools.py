@@ -39,11 +39,11 @@ def write(tmp_path):
 def test_lose_includes_the_wait_and_the_price(write):
     path = write(*NODES, *POOL, *APPS)
     result = gxsim.lose(path, "node/a", advise=False)
-    (outage,), (node,) = result.outages, result.pools.new_nodes.rows()
+    (outage,), (node,) = result.outages, result.new_nodes.rows()
     assert 300 + 80 < outage.downtime_s < 450
     assert (node["instance_type"], node["wait_s"], node["cost_per_month"]) == ("m5.xlarge", 80, 140.16)
     fixed = gxsim.lose(path, "node/a", advise=False, autoscaling=False)
-    assert (fixed.verdict, fixed.pools.new_nodes) == (Verdict.PERMANENT_OUTAGE, None)
+    assert (fixed.verdict, fixed.new_nodes) == (Verdict.PERMANENT_OUTAGE, None)
 
 
 @pytest.mark.slow

@@ -255,7 +255,7 @@ def test_a_namespace_stays_known_when_the_node_of_all_its_pods_is_removed(tmp_pa
     tool = json.loads(json.dumps(running([manifest_of("tool", 1)])[3:]).replace('"shop"', '"tools"'))
     c = gxsim.cluster(write_items(tmp_path / "c.json", [*running([manifest_of()]), *tool])).remove("a")
     answer = c.lose(c.pods.set_index("workload").node["tools/tool"])
-    assert (answer.answer.unknown_placement.names, "tools/tool" in str(answer)) == ((), True)
+    assert (answer.answer.on_unknown_nodes, "tools/tool" in str(answer)) == ((), True)
 
 
 @pytest.mark.slow

@@ -203,8 +203,7 @@ def test_a_new_pod_of_a_store_has_its_data_on_the_claim(tmp_path: Path) -> None:
     files[0].write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": [node("a"), live(old), running]}))
     files[1].write_text(json.dumps(new))
     answer = gxsim.lose(files, "a")
-    assert len(answer.local_data.empty_dirs) == 0
-    assert answer.local_data.unknown_volumes == 1  # the input lacks the claim and its volume
+    assert (len(answer.empty_dirs), answer.unknown_volumes) == (0, 1)  # the input lacks the claim and its volume
 
 
 @pytest.mark.parametrize(("image", "available"), [(NEW, False), ("registry.example/web:1", True)])

@@ -106,7 +106,7 @@ def test_a_replacement_is_not_tied_to_the_zone_of_the_old_volume(tmp_path, kind)
 def test_no_volume_pins_the_replacement_of_a_lost_pod(tmp_path):
     answer = gxsim.lose(_file(tmp_path, *_cluster(), _workload(2)), "n1")
     assert [row["successor_node"] for row in answer.pods.rows()] == ["n2"]
-    assert len(answer.local_data.volumes) == 0
+    assert len(answer.volumes) == 0
 
 
 def test_the_volume_of_a_running_pod_takes_its_place_on_the_node(tmp_path):

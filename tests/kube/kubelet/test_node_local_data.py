@@ -23,7 +23,7 @@ def cluster(folder: Path, name: str, path: str, *, medium: str = "", replicas: i
 
 
 def directories(answer: LossAnswer) -> list[str]:
-    return answer.local_data.empty_dirs.columns["path"]
+    return answer.empty_dirs.columns["path"]
 
 
 @pytest.mark.slow_variations
@@ -36,8 +36,8 @@ def test_a_reboot_empties_memory_and_a_new_pod_starts_without_either(
 ) -> None:
     """kubernetes.io/docs/concepts/storage/volumes: an emptyDir is deleted with its pod, and a tmpfs with the node."""
     answer = gxsim.lose(cluster(tmp_path, "data", "/data", medium=medium), "node-0", duration_s=duration_s)
-    assert (answer.local_data.emptied, directories(answer)) == ((1, ["/data"]) if lost else (0, []))
-    assert answer.local_data.empty_dirs.columns["workload"] == (["shop/db"] if lost else [])
+    assert (answer.emptied, directories(answer)) == ((1, ["/data"]) if lost else (0, []))
+    assert answer.empty_dirs.columns["workload"] == (["shop/db"] if lost else [])
 
 
 @pytest.mark.slow
@@ -58,7 +58,7 @@ def test_data_of_databases_is_named_and_scratch_space_is_not(
 ) -> None:
     file = cluster(tmp_path, name, path, replicas=replicas)
     answer = gxsim.lose(file, "node-0", duration_s=HOUR_S)
-    assert (answer.local_data.emptied, directories(answer)) == (replicas, [path] if named else [])
+    assert (answer.emptied, directories(answer)) == (replicas, [path] if named else [])
     assert drain(resolve_case(file), ["node-0"]).obstacles.columns["cause"] == (["emptyDir"] if named else [])
 
 
@@ -94,7 +94,7 @@ def test_a_store_without_a_volume_starts_empty_even_after_a_reboot(
     file = store(tmp_path, image, args=args)
     for duration_s in (REBOOT_S, HOUR_S):
         answer = gxsim.lose(file, "node-0", duration_s=duration_s)
-        assert answer.local_data.empty_dirs.columns["workload"] == (["shop/db"] if lost else [])
+        assert answer.empty_dirs.columns["workload"] == (["shop/db"] if lost else [])
     assert drain(resolve_case(file), ["node-0"]).obstacles.columns["cause"] == (["emptyDir"] if lost else [])
 
 

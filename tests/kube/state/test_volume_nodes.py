@@ -59,7 +59,7 @@ def test_a_network_disk_is_in_its_zone_also_where_that_has_one_node(
     answer = gxsim.lose(case, "a", duration_s=3600)
     (obstacle,) = drained(case, "a").obstacles.rows()
     assert (str(answer.lost[0].why), obstacle["cause"]) == expected
-    assert answer.local_data.volumes.columns["claim"] == (["shop/data"] if expected is ON_NODE else [])
+    assert answer.volumes.columns["claim"] == (["shop/data"] if expected is ON_NODE else [])
 
 
 def test_a_drain_of_the_only_node_in_a_zone_asks_for_another_one_there(tmp_path: Path) -> None:

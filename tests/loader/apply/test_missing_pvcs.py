@@ -89,7 +89,7 @@ def test_a_loss_says_that_the_place_of_the_volume_is_assumed(tmp_path: Path) -> 
     answer = lose(path, [node, "zone/a"], duration_s=3600.0)
     (why,) = (row["why"] for row in answer.workloads.rows() if row["workload"] == "shop/wiki")
     assert "assumed" in why
-    assert answer.local_data.unknown_volumes == 1
+    assert answer.unknown_volumes == 1
 
 
 @pytest.mark.slow
@@ -104,7 +104,7 @@ def test_a_claim_of_a_manifest_had_no_volume_that_the_snapshot_could_lack(tmp_pa
     manifest.write_text(yaml_stream(wiki(), new))
     (node,) = nodes(place([snapshot, manifest]))
     assert node
-    assert lose([snapshot, manifest], [node], duration_s=3600.0).local_data.unknown_volumes == 0
+    assert lose([snapshot, manifest], [node], duration_s=3600.0).unknown_volumes == 0
 
 
 @pytest.mark.slow

@@ -37,6 +37,6 @@ def test_the_archive_bounds_the_loss_in_every_form(tmp_path, spec, status, sched
     backup = b.resource("ScheduledBackup", "pg/daily", "postgresql.cnpg.io/v1", spec=schedule)
     load(tmp_path, *cnpg("a"), database, backup)
     for form in save_forms(tmp_path, [tmp_path / "cluster.json"]):
-        [loss] = gxsim.lose(form.paths, form.rename("a"), advise=False).local_data.disk_losses
+        [loss] = gxsim.lose(form.paths, form.rename("a"), advise=False).disk_losses
         assert (loss.recovery.copy, loss.recovery.lost_s) == (Copy.ARCHIVE if lost_s else Copy.UNDECLARED, lost_s)
     assert "private" not in (tmp_path / "saved.json").read_text() + (tmp_path / "anonymised.json").read_text()

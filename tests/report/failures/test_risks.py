@@ -353,7 +353,7 @@ def test_the_headline_of_an_outage_names_the_lost_data_of_production(namespace, 
     web = [*b.running(b.deployment("shop/web"), "a"), b.service("shop/web")]
     nodes = [b.node("a", cpu="2", ready=True), b.node("b", cpu="4", ready=True)]
     result = gxsim.lose(b.snapshot(*nodes, *web, *cache, b.service(f"{namespace}/cache")), "a", advise=False)
-    assert len(result.local_data.empty_dirs) == 1
+    assert len(result.empty_dirs) == 1
     assert (f"data of {namespace}/cache" in render(result).headline) == is_named
 
 

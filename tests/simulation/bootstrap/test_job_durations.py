@@ -82,7 +82,7 @@ def answer(folder: Path, at: str, *objects: Object, **model: Any) -> LossAnswer:
 
 
 def failed(found: LossAnswer) -> list[tuple[str, bool | None]]:
-    return [(row["job"], row["still_runs"]) for row in found.job_outcomes.failed_jobs.rows()]
+    return [(row["job"], row["still_runs"]) for row in found.failed_jobs.rows()]
 
 
 def notes(found: LossAnswer) -> list[tuple[str, str, Any]]:

@@ -103,7 +103,7 @@ def test_requests_fail_while_the_volume_that_they_need_is_down(tmp_path, changes
     answer = gxsim.lose(files(tmp_path, **changes), "a", duration_s="4h")
     (path,) = (outage for outage in answer.outages if outage.kind is OutageKind.PATH)
     assert round(path.downtime_s / 3600) == 4
-    assert "default/data-db-0" in answer.local_data.volumes.columns["claim"]
+    assert "default/data-db-0" in answer.volumes.columns["claim"]
 
 
 def test_a_reassuring_answer_names_the_written_placement_beside_the_verdict(tmp_path):

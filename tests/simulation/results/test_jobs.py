@@ -103,7 +103,7 @@ def test_the_reason_for_skipped_runs_is_known_after_the_node_is_back(tmp_path: P
 def test_lose_tells_of_the_cron_jobs_that_the_loss_hurts_and_of_no_other(tmp_path: Path) -> None:
     anyway = cron_job("slow", "40 * * * *", {"activeDeadlineSeconds": 60})
     answer = gxsim.lose(files(tmp_path, [backup(), anyway], HALF_AN_HOUR), "w1", at="00:10")
-    assert answer.job_outcomes.affected == {"default/backup"}
+    assert answer.hurt_jobs == {"default/backup"}
     assert len(answer.table("cron_jobs")) == 2
 
 

@@ -18,7 +18,7 @@ from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Row, Table, TableSchema
 from gxsim.model.k8s.names import is_in_namespace
 from gxsim.simulation.dependencies.endpoints import ServiceSeries, series_since
-from gxsim.simulation.dependencies.graph import GROUP, group_vertex
+from gxsim.simulation.dependencies.graph import FROM_MODEL, GROUP, group_vertex
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.intrinsic_health import Votes
 from gxsim.simulation.dependencies.outages import Baseline, evaluated_groups, evaluated_stores, find_outages
@@ -136,6 +136,18 @@ def lost_quorums_table(health: Health, lost_s: float, baseline: Baseline = None)
                 )
             )
     return LOST_QUORUMS.build(rows)
+
+
+def find_group_clients(health: Health) -> frozenset[str]:
+    """Return the qualified names of non-members that the Model declares dependent on a consensus group."""
+    pods = health.intrinsic.pods
+    return frozenset(
+        dependency.source.qualified_name
+        for dependency in health.graph.dependencies
+        if dependency.target.kind == GROUP
+        and dependency.origin == FROM_MODEL
+        and set(pods(dependency.source)).isdisjoint(pods(dependency.target))
+    )
 
 
 def _voter_series(votes: Votes, time_s: float) -> ServiceSeries:

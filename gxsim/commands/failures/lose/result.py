@@ -12,12 +12,14 @@ from gxsim.analysis.base.runs.failures import BEGIN_S
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.failures.after.final_state import FinalState
 from gxsim.analysis.failures.outage.effects import StoreLoss
-from gxsim.analysis.failures.outage.failed_jobs import JobOutcomes
+from gxsim.analysis.failures.outage.failed_jobs import FailedJobRow, FailedPodRow, JobOutcomes
 from gxsim.analysis.failures.outage.impact import Impact, impacts_table, worst_verdict
+from gxsim.analysis.failures.outage.lost_data import LocalVolumeRow
+from gxsim.analysis.failures.outage.lost_files import EmptyDirRow, HostPathRow
 from gxsim.analysis.failures.outage.missing_pods import MissingPodsRow
 from gxsim.analysis.failures.outage.out_of_memory import OutOfMemoryRow
-from gxsim.analysis.failures.outage.quorum_loss import LostQuorumRow, LostVoterRow
-from gxsim.analysis.failures.outage.races import RACES, PendingAtEndRow, RaceRow
+from gxsim.analysis.failures.outage.quorum_loss import LostQuorumRow, LostVoterRow, find_group_clients
+from gxsim.analysis.failures.outage.races import POD_OUTCOMES, RACES, PendingAtEndRow, RaceRow, race_objects
 from gxsim.analysis.failures.outage.webhook_rejections import WebhookRejectionRow
 from gxsim.analysis.failures.targets.assessment import Assessment
 from gxsim.analysis.failures.targets.root_causes import RootCause
@@ -45,8 +47,10 @@ from gxsim.simulation.dependencies.graph import CONTROL_PLANE, GROUP, NODE, SERV
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import Outage
 from gxsim.simulation.reasons import Reason
+from gxsim.simulation.results.cron_jobs import CronJobRow
 from gxsim.simulation.results.denied_connections import DeniedConnectionRow
 from gxsim.simulation.results.health import FailingRow
+from gxsim.simulation.results.jobs import JobOutcomeRow
 from gxsim.simulation.results.lags import LagRow
 from gxsim.simulation.results.node_pools import NewNodeRow, PoolRefusalRow, uncertain_workloads
 from gxsim.simulation.results.pods import PodFateRow
@@ -120,11 +124,14 @@ class PoolResponse(ResultPart, frozen=True, kw_only=True):
         The nodes that node pools add, and why they add none for Pending pods. None without node pools.
     waiting
         Services and workloads that only wait for a per-pod node, as on Fargate.
+    uncertain
+        Services and workloads that are down at the end, but may get a node from a pool that is not fully known.
     """
 
     new_nodes: Table[NewNodeRow] | None
     pool_refusals: Table[PoolRefusalRow] | None
     waiting: frozenset[str]
+    uncertain: frozenset[str]
 
 
 class UnknownPlacement(ResultPart, frozen=True):
@@ -220,6 +227,8 @@ class LossAnswer(CommandResult):
         Whether the control plane has an outage, including one that also occurs in the baseline.
     errors
         The share of new connections that fail over time, by user population, host and Service.
+    failing
+        The (dead, total) endpoints of each Service until the failure is detected.
     anyway
         Services and workloads that also go down in the baseline.
     pending
@@ -284,6 +293,7 @@ class LossAnswer(CommandResult):
     pods: Table[PodFateRow]
     local_data: LocalData
     control_plane_down: bool
+    failing: Mapping[str, tuple[int, int]]
     errors: Mapping[ObjectRef, ErrorSeries] = field(repr=False)
     anyway: tuple[str, ...]
     pending: Table[PendingAtEndRow]
@@ -317,6 +327,16 @@ class LossAnswer(CommandResult):
     def played_s(self) -> float:
         """The time at which the simulation ends."""
         return self.health.timeline.horizon_s
+
+    @property
+    def callers_of_groups(self) -> frozenset[str]:
+        """Non-members that the Model declares dependent on a consensus group."""
+        return find_group_clients(self.health)
+
+    @property
+    def contending(self) -> tuple[str, ...]:
+        """Workloads that compete for capacity which suffices for only some of them."""
+        return tuple(sorted(race_objects(self.races, *POD_OUTCOMES)))
 
     def propose_for_pending(self) -> Proposal | None:
         """Return the steps after which the failure leaves no pod Pending."""
@@ -438,7 +458,55 @@ class LossAnswer(CommandResult):
         names = listed([row.service for row in self.lost])
         return f"<Loss of {listed([target.name for target in self.targets])}; without a ready endpoint: {names}>"
 
-    # The manual of a release shows these fields of ``local_data`` under the following names.
+    # Users' programs read the fields of the parts under the following names.
+
+    @property
+    def failed_jobs(self) -> Table[FailedJobRow]:
+        return self.job_outcomes.failed_jobs
+
+    @property
+    def failed_pods(self) -> Table[FailedPodRow]:
+        return self.job_outcomes.failed_pods
+
+    @property
+    def jobs(self) -> Table[JobOutcomeRow]:
+        return self.job_outcomes.jobs
+
+    @property
+    def cron_jobs(self) -> Table[CronJobRow]:
+        return self.job_outcomes.cron_jobs
+
+    @property
+    def hurt_jobs(self) -> frozenset[str]:
+        return self.job_outcomes.affected
+
+    @property
+    def volumes(self) -> Table[LocalVolumeRow]:
+        return self.local_data.volumes
+
+    @property
+    def host_paths(self) -> Table[HostPathRow]:
+        return self.local_data.host_paths
+
+    @property
+    def empty_dirs(self) -> Table[EmptyDirRow]:
+        return self.local_data.empty_dirs
+
+    @property
+    def emptied(self) -> int:
+        return self.local_data.emptied
+
+    @property
+    def required_paths(self) -> Mapping[str, Sequence[str]]:
+        return self.local_data.required_paths
+
+    @property
+    def disk_losses(self) -> tuple[Impact, ...]:
+        return self.local_data.disk_losses
+
+    @property
+    def cluster_state_lost(self) -> bool:
+        return self.local_data.cluster_state_lost
 
     @property
     def unrestored_volumes(self) -> tuple[UnrestoredVolume, ...]:
@@ -447,6 +515,54 @@ class LossAnswer(CommandResult):
     @property
     def has_unchecked_disks(self) -> bool:
         return self.local_data.has_unchecked_disks
+
+    @property
+    def unknown_copies(self) -> tuple[str, ...]:
+        return self.local_data.unknown_copies
+
+    @property
+    def unknown_volumes(self) -> int:
+        return self.local_data.unknown_volumes
+
+    @property
+    def new_nodes(self) -> Table[NewNodeRow] | None:
+        return self.pools.new_nodes
+
+    @property
+    def pool_refusals(self) -> Table[PoolRefusalRow] | None:
+        return self.pools.pool_refusals
+
+    @property
+    def on_new_nodes(self) -> frozenset[str]:
+        return self.pools.waiting
+
+    @property
+    def on_unknown_pools(self) -> frozenset[str]:
+        return self.pools.uncertain
+
+    @property
+    def on_unknown_nodes(self) -> tuple[str, ...]:
+        return self.unknown_placement.names
+
+    @property
+    def outages_as_placed(self) -> tuple[ServiceEndpointsRow, ...]:
+        return self.unknown_placement.outages
+
+    @property
+    def down_as_placed(self) -> tuple[str, ...]:
+        return self.unknown_placement.down
+
+    @property
+    def runs(self) -> int:
+        return self.repeats.runs
+
+    @property
+    def ranges(self) -> Table[RangeRow] | None:
+        return self.repeats.ranges
+
+    @property
+    def outage_runs(self) -> int:
+        return self.repeats.outage_runs
 
 
 def find_unavailability(

@@ -34,7 +34,7 @@ from gxsim.analysis.failures.outage.lost_data import LostData
 from gxsim.analysis.failures.outage.missing_pods import missing_pods_table
 from gxsim.analysis.failures.outage.ongoing_outages import is_foundation_outage, report_impact
 from gxsim.analysis.failures.outage.out_of_memory import out_of_memory_table
-from gxsim.analysis.failures.outage.outage_reasons import OutageReasons, find_endpoint_losses
+from gxsim.analysis.failures.outage.outage_reasons import OutageReasons, find_endpoint_losses, find_uncertain_recoveries
 from gxsim.analysis.failures.outage.quorum_loss import (
     find_lost_quorums,
     find_lost_voters,
@@ -205,6 +205,10 @@ class ResultBuilder:
         services = self._services_table(service_series, service_pods)
         workloads = self._workloads_table(workload_series, workload_pods)
         quorums = self.failure.derive(find_lost_quorums)
+        # Connections to these Services do not depend on when the control plane detects the failure.
+        fixed_or_headless = {
+            service.key for service in state.cluster.services if service.selector is None or service.headless
+        }
         waiting = self._find_waiting_for_nodes({row.service: row for row in services.records()}, service_pods)
         waiting |= self._find_waiting_for_nodes({row.workload: row for row in workloads.records()}, workload_pods)
         return LossAnswer(
@@ -238,6 +242,11 @@ class ResultBuilder:
             pods=self.failure.pods.keep(lambda row: self._is_in_scope(row.workload)),
             local_data=find_local_data(self.data_loss),
             control_plane_down=self._is_control_plane_down(),
+            failing={
+                series.name: _count_dead_endpoints(series)
+                for series in service_series
+                if series.name not in fixed_or_headless and series.answering.min() > 0
+            },
             errors=self._errors.collect_series(self.failure.namespace),
             anyway=down_in_baseline,
             failing_objects=failing,
@@ -458,6 +467,7 @@ class ResultBuilder:
             new_nodes=new_nodes,
             pool_refusals=refusals and refusals.keep(lambda row: self._is_in_scope(row.workload)),
             waiting=waiting,
+            uncertain=frozenset(vertex.key for vertex in find_uncertain_recoveries(self.failure)),
         )
 
     def _find_waiting_for_nodes(
@@ -499,6 +509,11 @@ class ResultBuilder:
 
     def _is_control_plane_down(self) -> bool:
         return any(outage.kind is OutageKind.CONTROL_PLANE for outage in self.failure.outages)
+
+
+def _count_dead_endpoints(series: ServiceSeries) -> tuple[int, int]:
+    """Return how many endpoints get traffic but do not respond as the failure begins, and how many get traffic."""
+    return int(series.believed[0] - series.answering[0]), int(series.believed[0])
 
 
 def _with_incident(impact: Impact, classifier: ImpactClassifier, lost_s: float) -> Impact:

@@ -51,8 +51,7 @@ def test_a_step_of_a_build_fails_with_its_node_and_is_no_outage(tmp_path: Path, 
     """Argo, Tekton, the executors of Spark, GitLab runners: ``restartPolicy: Never`` and no Service."""
     answer = gxsim.lose(write(tmp_path, pod(owner)), "node-0", duration_s=duration_s)
     controller = {"controller": owner.replace("/", " ci/"), "controller_kind": owner.partition("/")[0]}
-    assert interrupted(answer) == {}
-    assert list(answer.job_outcomes.failed_pods.rows()) == [{"pod": "ci/step", **controller}]
+    assert (interrupted(answer), list(answer.failed_pods.rows())) == ({}, [{"pod": "ci/step", **controller}])
 
 
 @pytest.mark.parametrize(
@@ -74,13 +73,13 @@ def test_a_service_that_is_part_of_the_work_is_no_outage(tmp_path: Path) -> None
         ownerReferences=[{"apiVersion": "v1", "kind": "Pod", "name": "step", "uid": "u", "controller": True}]
     )
     answer = gxsim.lose(write(tmp_path, pod("SparkApplication/pi"), owned), "node-0", duration_s=3600.0)
-    assert (interrupted(answer), answer.job_outcomes.failed_pods.columns["pod"]) == ({}, ["ci/step"])
+    assert (interrupted(answer), answer.failed_pods.columns["pod"]) == ({}, ["ci/step"])
 
 
 def test_a_service_loses_a_pod_that_nothing_starts_again(tmp_path: Path) -> None:
     """As ``kubectl run --restart=Never --expose`` makes them."""
     answer = gxsim.lose(write(tmp_path, pod(), service()), "node-0", duration_s=120.0)
-    assert (interrupted(answer), len(answer.job_outcomes.failed_pods)) == ({"ci/step": False}, 0)
+    assert (interrupted(answer), len(answer.failed_pods)) == ({"ci/step": False}, 0)
 
 
 @pytest.mark.parametrize("objects", [[pod("VirtualMachineInstance/vm", **UNPAUSED)], [pod("Kernel/a"), service()]])

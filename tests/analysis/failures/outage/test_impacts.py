@@ -240,7 +240,7 @@ def test_the_empty_dir_of_a_proxy_holds_no_data(tmp_path, image, loses_data):
     containers = [b.container(image=image, volumeMounts=[{"name": "data", "mountPath": "/data"}])]
     volumes = {"volumes": [{"name": "data", "emptyDir": {}}]}
     pods = b.running(b.deployment("edge/web", containers=containers, pod_spec=volumes), "a")
-    assert bool(len(gxsim.lose(write_snapshot(tmp_path, *pods), "a", advise=False).local_data.empty_dirs)) is loses_data
+    assert bool(len(gxsim.lose(write_snapshot(tmp_path, *pods), "a", advise=False).empty_dirs)) is loses_data
 
 
 def test_background_software_only_pauses(tmp_path):

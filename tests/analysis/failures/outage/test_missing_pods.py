@@ -22,7 +22,7 @@ def test_a_member_that_pod_security_rejects_stays_missing(tmp_path: Path, durati
     assert f"spec.template.spec.containers[0].securityContext.privileged in all.yaml:{line}" in row["why"]
     assert "2 of 3" in row["leaves"]
     assert answer.not_restartable.columns["stops"] == [True]
-    assert (len(answer.local_data.empty_dirs), answer.verdict) == (0, Verdict.DEGRADED)
+    assert (len(answer.empty_dirs), answer.verdict) == (0, Verdict.DEGRADED)
 
 
 @pytest.mark.parametrize(

@@ -8,7 +8,7 @@ from typer.testing import CliRunner
 import gxsim
 from gxsim.analysis.base.runs.order_search import MAX_RUNS, MIN_RUNS, OrderSearch
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.failures.outage.races import POD_OUTCOMES, Outcome, race_objects
+from gxsim.analysis.failures.outage.races import Outcome, race_objects
 from gxsim.cli import app as cli
 from tests.support import builders, node_pools
 
@@ -83,7 +83,7 @@ def test_more_runs_cover_both_orders(bystander):
 def test_lose_reports_the_race_and_the_workloads_that_compete(bystander):
     result = gxsim.lose(bystander, "a", advise=False)
     assert race_objects(result.races, Outcome.GOES_DOWN) == ["shop/search"]
-    assert sorted(race_objects(result.races, *POD_OUTCOMES)) == ["shop/batch", "shop/search"]
+    assert result.contending == ("shop/batch", "shop/search")
     assert (result.verdict, [outage.name for outage in result.outages]) == (Verdict.PERMANENT_OUTAGE, ["shop/search"])
     assert list(result.pending.columns["workload"]) == ["shop/search"]
 

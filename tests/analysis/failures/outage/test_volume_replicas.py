@@ -30,9 +30,9 @@ def pod(name: str, on: str, namespace: str = "rook-ceph") -> Object:
 def data_risk(tmp_path: Path, objects: Object, what: str = "a") -> str:
     """Classify what the failure of a node means for the data."""
     answer = lose(tmp_path, objects, what)
-    if answer.local_data.unknown_copies:
-        return UNKNOWN.format(*answer.local_data.unknown_copies)
-    return ON_DISK if len(answer.local_data.volumes) or len(answer.local_data.host_paths) else SAFE
+    if answer.unknown_copies:
+        return UNKNOWN.format(*answer.unknown_copies)
+    return ON_DISK if len(answer.volumes) or len(answer.host_paths) else SAFE
 
 
 @pytest.mark.slow_variations
@@ -73,7 +73,7 @@ def test_a_copy_that_is_bound_to_the_node_of_its_pod_is_on_no_other(tmp_path: Pa
     parameters = {"numberOfReplicas": "1", "dataLocality": "strict-local"}
     objects = snapshot(csi("driver.longhorn.io"), storage_class("driver.longhorn.io", **parameters))
     assert data_risk(tmp_path, objects, "b") == SAFE
-    assert lose(tmp_path, objects).local_data.volumes.columns["claim"] == ["shop/data"]
+    assert lose(tmp_path, objects).volumes.columns["claim"] == ["shop/data"]
 
 
 @pytest.mark.slow
@@ -93,4 +93,4 @@ def test_the_only_member_of_etcd_has_the_state_of_the_cluster(tmp_path: Path, se
     for one in objects["items"]:
         if one["kind"] == "Node" and one["metadata"]["name"] in servers:
             one["metadata"]["labels"]["node-role.kubernetes.io/control-plane"] = ""
-    assert lose(tmp_path, objects).local_data.cluster_state_lost == only
+    assert lose(tmp_path, objects).cluster_state_lost == only

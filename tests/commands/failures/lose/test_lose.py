@@ -13,7 +13,6 @@ import pytest
 import gxsim
 from gxsim import cli
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.failures.outage.races import POD_OUTCOMES, race_objects
 from gxsim.analysis.fit.placement.place import place
 from gxsim.analysis.fit.placement.unschedulable import explain_denial
 from gxsim.analysis.inputs.missing_kinds import MISSING_PDBS_FOR_PREEMPTION
@@ -149,7 +148,7 @@ def test_fargate_starts_a_node_for_each_of_its_pods_and_for_no_other(shop: Path)
     )
     for duration_s in (3600, None):
         answer = gxsim.lose(shop, "node-1", duration_s=duration_s)
-        assert answer.pools.waiting == {"shop/cart"}
+        assert answer.on_new_nodes == {"shop/cart"}
         assert "FARGATE_STARTS_NODE" in outage_reasons(answer, "shop/cart")
     plan = drain(answer.case, ["node-1"])
     [obstacle, *_] = plan.obstacles.records()
@@ -211,7 +210,7 @@ def test_chance_decides_who_finds_room_where_the_order_of_pods_does(
     cart = deployment("cart", [1]).replace("cpu: 100m", f"cpu: {large}")
     shop.write_text(nodes + deployment("web", [1]) + cart)
     answer = gxsim.lose(shop, "node-1", duration_s=3600)
-    assert sorted(race_objects(answer.races, *POD_OUTCOMES)) == names
+    assert list(answer.contending) == names
 
 
 @pytest.mark.slow
@@ -234,7 +233,7 @@ def test_chance_reckons_with_pods_that_are_made_just_before_the_loss(
         + deployment("cart", [1])
     )
     shop.write_text(created(text))
-    assert sorted(race_objects(gxsim.lose(shop, "node-1", duration_s=3600).races, *POD_OUTCOMES)) == names
+    assert list(gxsim.lose(shop, "node-1", duration_s=3600).contending) == names
 
 
 @pytest.mark.slow
@@ -262,6 +261,7 @@ def test_losing_the_control_plane_is_an_outage(shop: Path) -> None:
     shop.write_text(server + node(1, "b") + deployment("web", [0, 1]))
     answer = gxsim.lose(shop, "node-0", duration_s=3600)
     assert (answer.control_plane_down, answer.is_outage, answer.lost) == (True, True, [])
+    assert answer.failing == {"shop/web": (1, 2)}  # nothing withdraws the dead endpoint
 
 
 def test_a_service_that_was_down_before_is_no_new_outage(shop: Path) -> None:
@@ -581,9 +581,9 @@ def test_jobs_that_fail_for_good_are_named(
     shop.write_text(
         SHOP + job.replace("image: a:1}]}}\nstatus", "image: a:1}]}}}\nstatus").replace("OnFailure", "Never")
     )
-    assert gxsim.lose(shop, "node-0").job_outcomes.failed_jobs.columns["decided_by"] == why
-    assert gxsim.lose(shop, "node-0", duration_s="10m").job_outcomes.failed_jobs.columns["decided_by"] == after_eviction
-    assert gxsim.lose(shop, "node-0", duration_s="2m").job_outcomes.failed_jobs.columns["decided_by"] == after_reboot
+    assert gxsim.lose(shop, "node-0").failed_jobs.columns["decided_by"] == why
+    assert gxsim.lose(shop, "node-0", duration_s="10m").failed_jobs.columns["decided_by"] == after_eviction
+    assert gxsim.lose(shop, "node-0", duration_s="2m").failed_jobs.columns["decided_by"] == after_reboot
     assert ("Job fails" in lose("node-0", "--no-advise")[1]) == bool(why)
 
 
@@ -592,7 +592,7 @@ def test_a_job_that_fails_without_the_loss_too_is_not_named(shop: Path) -> None:
     shop.write_text(
         SHOP + BATCH.replace('startTime: "2026-01-01T00:00:00Z", active', 'startTime: "2025-12-31T23:50:00Z", active')
     )
-    assert not len(gxsim.lose(shop, "node-1").job_outcomes.failed_jobs)
+    assert not len(gxsim.lose(shop, "node-1").failed_jobs)
 
 
 @pytest.mark.slow
@@ -632,7 +632,7 @@ def test_pods_that_came_since_the_start_may_be_lost_as_well(shop: Path) -> None:
     shop.with_name("model.json").write_text(json.dumps(model))
     answer = gxsim.lose([shop, shop.with_name("model.json")], "node-0", at="00:10")
     assert ("shop/report", "/srv/cache") in zip(
-        answer.local_data.host_paths.columns["workload"], answer.local_data.host_paths.columns["path"], strict=True
+        answer.host_paths.columns["workload"], answer.host_paths.columns["path"], strict=True
     )
 
 
@@ -687,7 +687,7 @@ def test_services_that_the_input_lacks_are_not_said_to_be_missing_in_the_cluster
 def test_what_happens_to_volumes_that_the_input_lacks_is_unknown(shop: Path) -> None:
     volume = ", volumes: [{name: data, persistentVolumeClaim: {claimName: data}}]"
     shop.write_text(SHOP + deployment("files", [1], spec=volume))
-    assert gxsim.lose(shop, "node-1").local_data.unknown_volumes == 1
+    assert gxsim.lose(shop, "node-1").unknown_volumes == 1
 
 
 def host_path_volume(path: str) -> str:
@@ -719,7 +719,7 @@ def test_data_in_a_host_path_does_not_move_with_its_pod(shop: Path) -> None:
     text = deployment("own", [1], spec=own) + deployment("socket", [1], spec=socket)
     text += deployment("claimed", [1], spec=claimed) + deployment("elsewhere", [0], spec=own)
     shop.write_text(NODES + text + host_path_volume("/mnt/claimed"))
-    paths = {row["workload"]: row["path"] for row in gxsim.lose(shop, "node-1").local_data.host_paths.rows()}
+    paths = {row["workload"]: row["path"] for row in gxsim.lose(shop, "node-1").host_paths.rows()}
     assert paths == {"shop/own": "/data/a", "shop/claimed": "/mnt/claimed"}
     obstacles = drain(gxsim.load(shop), ["node-1"]).obstacles
     assert {pod.partition("-")[0] for pod in obstacles.columns["pod"]} == {"shop/own", "shop/claimed"}
@@ -745,9 +745,9 @@ def test_a_pod_starts_elsewhere_only_where_its_host_path_exists(
     shop.write_text(NODES + deployment("media", [1], spec=spec) + deployment("job", [1], service=False, spec=spec))
     answer = gxsim.lose(shop, "node-1", duration_s="1h")
     assert ("REPLACEMENT_NEEDS_PATHS" in outage_reasons(answer, "shop/media")) == required
-    assert list(answer.local_data.required_paths.get("shop/job", ())) == ([path] if required else [])
+    assert list(answer.required_paths.get("shop/job", ())) == ([path] if required else [])
     shop.write_text(shop.read_text() + "".join(deployment(f"near-{node}", [node], spec=spec) for node in (0, 2)))
-    assert not any(gxsim.lose(shop, "node-1", duration_s="1h").local_data.required_paths.values())
+    assert not any(gxsim.lose(shop, "node-1", duration_s="1h").required_paths.values())
 
 
 @pytest.mark.slow

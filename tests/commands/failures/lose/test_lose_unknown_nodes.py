@@ -37,7 +37,7 @@ def test_the_loss_of_a_node_says_nothing_of_services_whose_pods_were_not_exporte
 ) -> None:
     answer = gxsim.lose(case, lost, duration_s=3600)
     assert answer.services.columns["service"] == ["shop/db"]
-    assert ([outage.name for outage in answer.outages], answer.unknown_placement.names) == (down, ("pay/db",))
+    assert ([outage.name for outage in answer.outages], answer.on_unknown_nodes) == (down, ("pay/db",))
     assert answer.verdict >= Verdict.UNKNOWN
     (note,) = (note for note in answer.beginning.notes if "pay/db" in note.subject)
     assert note.missing == ("Pod",)
@@ -66,7 +66,7 @@ def test_a_snapshot_without_pods_leaves_node_failures_unknown(tmp_path: Path, no
     path = snapshot(tmp_path, [node("a"), node("b"), *database("shop")], notListed=not_listed)
     for target, unknown in {"a": ("shop/db",), "shop/sts/db": ()}.items():
         answer = gxsim.lose(path, target, duration_s=3600)
-        assert (answer.unknown_placement.names, missing_kinds(answer.beginning)) == (unknown, {"Pod"})
+        assert (answer.on_unknown_nodes, missing_kinds(answer.beginning)) == (unknown, {"Pod"})
     quiet = CliRunner().invoke(app, ["lose", "a", "--for", "1h", "-q", "-f", str(path)])
     assert ("unknown" in quiet.stdout, "pods" in quiet.stderr.lower(), quiet.exit_code) == (True, True, 1)
 
@@ -74,7 +74,7 @@ def test_a_snapshot_without_pods_leaves_node_failures_unknown(tmp_path: Path, no
 @pytest.mark.parametrize(("target", "down"), [("a", ("shop/db",)), ("b", ())])
 def test_pods_that_gxsim_places_count_where_it_puts_them(tmp_path: Path, target: str, down: tuple) -> None:
     answer = gxsim.lose(snapshot(tmp_path, [node("a"), node("b"), *database("shop")]), target)
-    assert (answer.unknown_placement.down, answer.is_outage) == (down, bool(down))
+    assert (answer.down_as_placed, answer.is_outage) == (down, bool(down))
 
 
 def test_data_of_pods_on_unknown_nodes_is_not_said_to_be_lost(tmp_path: Path) -> None:
@@ -83,7 +83,7 @@ def test_data_of_pods_on_unknown_nodes_is_not_said_to_be_lost(tmp_path: Path) ->
     container["volumeMounts"] = [{"name": "data", "mountPath": "/data"}]
     objects[1]["spec"]["template"]["spec"]["volumes"] = [{"name": "data", "hostPath": {"path": "/srv/db"}}]
     answer = gxsim.lose(snapshot(tmp_path, objects), "a")
-    assert len(answer.local_data.host_paths) == 0
+    assert len(answer.host_paths) == 0
 
 
 @pytest.mark.parametrize(("has_claim", "tile"), [(True, "unknown"), (False, "none")])
@@ -92,7 +92,7 @@ def test_the_answer_and_the_page_agree_on_lost_data(tmp_path: Path, has_claim: b
     objects[-1]["spec"]["volumes"] = [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}] * has_claim
     answer = gxsim.lose(snapshot(tmp_path, objects), "b", duration_s=600)
     assert tiles(RunSummary(rerun_as_scenario(answer)))[-1].value == tile
-    assert bool(why_data_is_unknown(answer.state, answer.local_data.unknown_volumes)) == has_claim
+    assert bool(why_data_is_unknown(answer.state, answer.unknown_volumes)) == has_claim
 
 
 @pytest.mark.slow
@@ -154,5 +154,5 @@ def test_one_claim_without_its_volume_is_unknown_in_every_answer(tmp_path: Path,
     objects.append({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "status": {"phase": "Bound"}, **claim})
     objects.append({"apiVersion": "v1", "kind": "PersistentVolume", **volume})
     answer = gxsim.lose(snapshot(tmp_path, objects), lost, duration_s=600)
-    assert answer.local_data.unknown_volumes == is_unknown
+    assert answer.unknown_volumes == is_unknown
     assert (tiles(RunSummary(rerun_as_scenario(answer)))[-1].value == "unknown") == is_unknown
