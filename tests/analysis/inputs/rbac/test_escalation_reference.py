@@ -111,7 +111,7 @@ def test_skipping_redundant_ways_changes_neither_paths_nor_the_best_fix(tmp_path
 
     def answer():
         result = gxsim.check(path)
-        return list(result.escalation_paths.rows()), result.best_cut
+        return list(result.escalation_paths.rows()), [(finding.key, finding.fix) for finding in result.all_findings]
 
     pruned = answer()
     with mock.patch.object(Alternatives, "add", return_value=True):

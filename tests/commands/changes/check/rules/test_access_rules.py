@@ -8,10 +8,12 @@ import pytest
 from typer.testing import CliRunner
 
 import gxsim
+from gxsim.analysis.fit.placement.place import place_case
 from gxsim.analysis.inputs.rbac.host_access import find_host_access
 from gxsim.cli import app
 from gxsim.commands.changes.check.rules import access_rules
 from gxsim.commands.changes.check.rules.access_rules import BY_PLACEMENT
+from gxsim.commands.changes.review.base.inspection import Inspection
 from gxsim.errors import ScenarioError
 from tests.support.builders import resource
 from tests.support.cases.security import (
@@ -382,14 +384,17 @@ def test_without_nodes_it_is_unknown_which_pods_share_one(tmp_path):
 def test_the_proposed_change_is_the_one_that_leaves_fewest_paths(tmp_path):
     others = [*granted("shop/web", "ops", "create pods/exec"), *granted("shop/api", "ops", "create pods")]
     answer = gxsim.check(written(tmp_path, [*BASE, deployment("shop/api"), *others]))
-    assert "ClusterRoleBinding admin-cluster-admin" in answer.best_cut.advice
-    assert answer.best_cut.workloads == 3
+    fixes = [finding.fix for finding in answer.all_findings if finding.rule == "escalation"]
+    assert ["ClusterRoleBinding admin-cluster-admin" in fix for fix in fixes] == [True] * 3
 
 
 @pytest.mark.slow
 def test_a_change_that_leaves_a_longer_path_is_not_proposed(tmp_path):
     objects = [node("a", is_server=True), *BASE[:3], *BASE[4:], *granted("ops/admin", "open", "create pods")]
-    assert gxsim.check(written(tmp_path, objects)).best_cut.advice.endswith("token in Deployment ops/admin")
+    case = gxsim.load(written(tmp_path, objects))
+    escalation = Inspection(place_case(case), case.objects).escalation
+    fix, _ = escalation.find_best_fix(list(escalation.paths))
+    assert fix.advice.endswith("token in Deployment ops/admin")
 
 
 def beside_single_replicas(answer):
