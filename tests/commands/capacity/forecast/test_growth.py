@@ -78,7 +78,7 @@ def test_a_single_node_has_no_n_minus_1_month(tmp_path: Path) -> None:
 def test_an_autoscaler_caps_growth_in_the_first_month_that_asks_for_more(tmp_path: Path) -> None:
     answer = forecast(written(tmp_path, AUTOSCALER), growth="web=10%/month")
     caps = [row for row in answer.tables["plan_steps"].rows() if row["kind"] == "max-replicas"]
-    assert (caps[0]["subject"], caps[0]["month"], answer.capacity.first_month) == ("default/web", 5, 5)
+    assert (caps[0]["subject"], caps[0]["month"], answer.capacity.demand.first_month) == ("default/web", 5, 5)
 
 
 @pytest.mark.slow
