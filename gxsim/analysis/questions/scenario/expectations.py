@@ -667,11 +667,16 @@ def _match_channels[R: LedgerChannelRow](tables: Tables, schema: TableSchema[R],
     return _match_records(_read_data_plane(tables, schema, "ledger"), "channel", expectation)
 
 
-def _channel_measure[R: LedgerChannelRow](
-    schema: TableSchema[R], value_of: Callable[[R], float]
-) -> Callable[[Tables, Expectation], float]:
-    """Build a measure that returns the highest value among the matching channels."""
-    return lambda tables, expectation: float(max(map(value_of, _match_channels(tables, schema, expectation))))
+def _longest_projector_lag_s(tables: Tables, expectation: Expectation) -> float:
+    return max(row.projector_lag_s for row in _match_channels(tables, LEDGER, expectation))
+
+
+def _count_applied_twice(tables: Tables, expectation: Expectation) -> float:
+    return float(max(row.applied_twice for row in _match_channels(tables, LEDGER_CLIENTS, expectation)))
+
+
+def _largest_outbox(tables: Tables, expectation: Expectation) -> float:
+    return float(max(row.most_outbox for row in _match_channels(tables, LEDGER, expectation)))
 
 
 def _jobs_by_owner(tables: Tables, expectation: Expectation) -> dict[str, list[JobOutcomeRow]]:
@@ -945,11 +950,11 @@ MEASURERS: dict[str, Callable[[Tables, Expectation], Any]] = {
     "answered": _success_percent,
     "attempts": _attempts_per_request,
     "stood_still": _channel_stall_s,
-    "outbox": _channel_measure(LEDGER, lambda row: row.most_outbox),
-    "projector_lag": _channel_measure(LEDGER, lambda row: row.projector_lag_s),
+    "outbox": _largest_outbox,
+    "projector_lag": _longest_projector_lag_s,
     "projection_age": _worst_measure(PROJECTIONS, lambda row: row.oldest_s),
     "commit_p99": _commit_p99_s,
-    "applied_twice": _channel_measure(LEDGER_CLIENTS, lambda row: row.applied_twice),
+    "applied_twice": _count_applied_twice,
     "volumes_lost": lambda tables, _: float(sum(row.lost for row in VOLUMES.read(tables))),
     "data_lost": _count_lost_volumes,
     "writes_lost": _writes_lost_s,
