@@ -18,7 +18,7 @@ lazy from gxsim.loader.scenario.kinds import CLUSTER, bundled_folder, find_scena
 
 
 class ClusterInput(NamedTuple):
-    """How a command loads its cluster, and the ``edits`` to it, whose names are in the namespace of ``view``."""
+    """A command's loading options and ``edits``. Names in the edits refer to the namespace of ``view``."""
 
     loading: LoadOptions
     edits: Edits

@@ -400,7 +400,7 @@ class _CopyFitter(NamedTuple):
 
     @property
     def has_quotas(self) -> bool:
-        """Whether quotas apply. They only count the configured requests and limits."""
+        """True if quotas limit the copies. A quota counts only configured requests and limits."""
         return self.search.quotas and self.recount.measure.is_enforced
 
     def fit(self, trial: ClusterState) -> Capacity:

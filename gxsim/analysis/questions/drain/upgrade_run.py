@@ -53,7 +53,7 @@ from gxsim.util.rng import Streams
 
 
 class UpgradeMethod(Struct, frozen=True, kw_only=True):
-    """How an upgrade treats the nodes, and which: *only* names them, unless all are upgraded.
+    """The settings of a rolling node upgrade. If *only* names nodes, the others are not upgraded.
 
     *surge* workers are replaced at a time, or 0 to reboot in place. A node takes *away_s* to reboot or join, which may
     be the default (*is_away_assumed*). A drain may take *timeout_s*, unless its node is among the *policies* of managed
