@@ -168,6 +168,14 @@ class TableSchema[R: Row = Any]:
         """The names of the columns by which ``-n`` filters the rows."""
         return find_subject_columns([column.name for column in self.columns if column.type is str])
 
+    def lead_with(self, *names: str) -> TableSchema[R]:
+        """Return the schema with the columns *names* at the front. In a row, the inherited fields always come first."""
+        return replace(self, columns=tuple(sorted(self.columns, key=lambda column: column.name not in names)))
+
+    def with_row_type[T: Row](self, row_type: type[T]) -> TableSchema[T]:
+        """Return the same table for rows of *row_type*, which has the same fields but may leave more of them None."""
+        return TableSchema(self.name, self.about, self.columns, self.given_by, row_type)
+
     def build(self, rows: Iterable[R]) -> Table[R]:
         """Build a table from *rows*."""
         records = list(rows)

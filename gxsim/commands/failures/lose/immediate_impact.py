@@ -25,11 +25,11 @@ from gxsim.analysis.fixes.advice.lazy_fixes import LazyFixes
 from gxsim.analysis.fixes.advice.needs import with_needs
 from gxsim.analysis.inputs.input_summary import InputSummary, summarise_input
 from gxsim.analysis.inputs.missing_kinds import add_missing_kind_notes
-from gxsim.commands.failures.lose.result import SERVICES_AFTER_LOSS, ServiceAfterLossRow
+from gxsim.commands.failures.lose.result import SERVICES_AFTER_LOSS
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.scenario.targets import ObjectTarget, find_target
-from gxsim.model.base.table import AnyTable, Table
+from gxsim.model.base.table import AnyTable, Row, Table
 from gxsim.model.k8s.names import is_in_namespace
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import Outage, OutageKind, find_outages
@@ -38,13 +38,34 @@ from gxsim.simulation.results.scope import is_in_scope
 from gxsim.simulation.results.services import service_table
 
 
+class ImmediateServiceRow(Row, frozen=True):
+    """A row of ``SERVICES_AFTER_LOSS``, which declares the columns. The cells that depend on recovery are None."""
+
+    service: str
+    answering_at_start: int
+    fewest_answering: int
+    none_from_s: float | None
+    none_s: float | None  # 0 if the Service stays up
+    why: str
+    degraded_s: None = None
+    none_to_s: None = None
+    believed_none_s: None = None
+    believed_none_from_s: None = None
+    believed_none_to_s: None = None
+    undetected_s: None = None
+    misdirected_percent: None = None
+    failing_s: None = None
+    availability_percent: None = None
+    scaled_to_zero_s: None = None
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ImmediateImpact(CommandResult):
     """What goes down when *targets* fail. In the tables, values that depend on recovery are None."""
 
     targets: tuple[ObjectTarget, ...]
     impacts: tuple[Impact, ...]
-    services: Table[ServiceAfterLossRow]
+    services: Table[ImmediateServiceRow]
     failing_objects: Table[FailingRow]
     impact_rows: Table[ImpactSummaryRow]
     beginning: InputSummary
@@ -129,16 +150,20 @@ def _find_target(start: SimulationStart, name: str, namespace: str) -> ObjectTar
         return find_target(start.state, name, namespace, domains=start.case.model.failure_domains)
 
 
-def _services_table(health: Health, namespace: str) -> Table[ServiceAfterLossRow]:
+def _services_table(health: Health, namespace: str) -> Table[ImmediateServiceRow]:
     """Build the table ``services``, leaving the columns that depend on recovery empty."""
     series = [service for service in health.services if is_in_namespace(service.name, namespace)]
-    unknown = dict.fromkeys(column.name for column in SERVICES_AFTER_LOSS.columns)
-    known = ("service", "answering_at_start", "fewest_answering", "none_from_s")
-    rows = []
-    for row in service_table(series, health.timeline.horizon_s).records():
-        downtime = {"none_s": None, "why": "recovery is unknown"} if row.none_s else {"none_s": 0.0, "why": ""}
-        rows.append(unknown | {name: getattr(row, name) for name in known} | downtime)
-    return SERVICES_AFTER_LOSS.table(rows)
+    return SERVICES_AFTER_LOSS.with_row_type(ImmediateServiceRow).build(
+        ImmediateServiceRow(
+            service=row.service,
+            answering_at_start=row.answering_at_start,
+            fewest_answering=row.fewest_answering,
+            none_from_s=row.none_from_s,
+            none_s=None if row.none_s else 0.0,
+            why="recovery is unknown" if row.none_s else "",
+        )
+        for row in service_table(series, health.timeline.horizon_s).records()
+    )
 
 
 def _failing_table(health: Health, outages: Sequence[Outage]) -> Table[FailingRow]:

@@ -68,6 +68,8 @@ from gxsim.commands.failures.survive.result import (
     SURVIVAL,
     ZONE_LABELS,
     FailingBeforeRow,
+    FailureNewNodeRow,
+    FailurePoolRefusalRow,
     Survival,
     SurvivalRow,
 )
@@ -78,7 +80,6 @@ from gxsim.kube.state.usage import usage_coverage
 from gxsim.loader.case import Case
 from gxsim.loader.files.problems import raise_if_any_left_out
 from gxsim.model.base.notes import Action
-from gxsim.model.base.table import AnyTable
 from gxsim.model.spec.suite import Disruption
 from gxsim.simulation.dependencies.denied_dependencies import find_initial_denials
 from gxsim.simulation.dependencies.graph import GROUP, SERVICE, service_vertex
@@ -88,6 +89,7 @@ from gxsim.simulation.dependencies.propagation import FAILS, find_down_by_policy
 from gxsim.simulation.dependencies.quorum_stores import quorum_tolerance
 from gxsim.simulation.dependencies.root_cause import RootCauseFinder
 from gxsim.simulation.reasons import Reason, ReasonCode, brief_text
+from gxsim.simulation.results.node_pools import NEW_NODES, POOL_REFUSALS
 from gxsim.simulation.results.scope import is_in_scope
 from gxsim.util.kernels.intervals import at
 from gxsim.util.units import counted
@@ -457,13 +459,17 @@ def _with_damages(survival: Survival, sweep: FailureSweep, damages: Sequence[Dam
     summary = survival.beginning.with_dependencies(sweep.baseline.graph, has_outage=has_outage)
     failed_nodes = {node for damage in damages for node in damage.failure.nodes}
     summary = summary.with_external_controllers(sweep.start.state, workloads_on_nodes(sweep.start.state, failed_nodes))
-    new_nodes, refusals = _pool_tables_by_loss(damages) if sweep.start.state.cluster.node_pools else (None, None)
-    summary = summary.with_pools(sweep.start.state.cluster, new_nodes, refusals)
+    if sweep.start.state.cluster.node_pools:
+        new_nodes, refusals = _list_pool_rows(damages)
+        summary = summary.with_pools(
+            sweep.start.state.cluster, NEW_NODES.build(new_nodes), POOL_REFUSALS.build(refusals)
+        )
+        survival = replace(
+            survival, new_nodes=NEW_NODES_BY_LOSS.build(new_nodes), pool_refusals=POOL_REFUSALS_BY_LOSS.build(refusals)
+        )
     survival = replace(
         survival,
         asked={kind: simulated[kind] for kind in kinds},
-        new_nodes=new_nodes,
-        pool_refusals=refusals,
         matrix=SURVIVAL.build(_build_row(survival, damage, ranks[damage.failure]) for damage in by_rank),
         damages=tuple(damages),
         beginning=add_missing_kind_notes(
@@ -476,17 +482,18 @@ def _with_damages(survival: Survival, sweep: FailureSweep, damages: Sequence[Dam
     return with_assessment(survival)
 
 
-def _pool_tables_by_loss(damages: Sequence[Damage]) -> list[AnyTable]:
-    """Build the tables ``new_nodes_by_loss`` and ``pool_refusals_by_loss``."""
-    return [
-        schema.table(
-            {"loss": damage.kind, "lost": damage.label, **structs.asdict(row)}
-            for damage in damages
-            if damage.pool_tables
-            for row in damage.pool_tables[position].records()
-        )
-        for position, schema in enumerate((NEW_NODES_BY_LOSS, POOL_REFUSALS_BY_LOSS))
-    ]
+def _list_pool_rows(damages: Sequence[Damage]) -> tuple[list[FailureNewNodeRow], list[FailurePoolRefusalRow]]:
+    """Return the rows of the tables ``new_nodes_by_loss`` and ``pool_refusals_by_loss``."""
+    node_rows, refusal_rows = [], []
+    for damage in damages:
+        if not damage.pool_tables:
+            continue
+        new_nodes, refusals = damage.pool_tables
+        for node in new_nodes.records():
+            node_rows.append(FailureNewNodeRow(**structs.asdict(node), loss=damage.kind, lost=damage.label))
+        for refusal in refusals.records():
+            refusal_rows.append(FailurePoolRefusalRow(**structs.asdict(refusal), loss=damage.kind, lost=damage.label))
+    return node_rows, refusal_rows
 
 
 def _build_row(survival: Survival, damage: Damage, rank: int) -> SurvivalRow:
