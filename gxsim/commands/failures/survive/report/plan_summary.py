@@ -54,7 +54,7 @@ def with_plan_summary(
     foot = Foot(
         findings=[*_list_drawbacks(patches, whole)],
         checked=[
-            Essential(f"The plan has {count_steps(len(whole.steps), whole.migrations)}."),
+            Essential(_describe_steps(whole)),
             Essential(describe_patches(patches)),
             describe_check(whole),
             *map(Detail, compare_standings(patches) if patches.fixes or patches.settings else ()),
@@ -76,6 +76,15 @@ def with_plan_summary(
             *details(),
         ],
     )
+
+
+def _describe_steps(whole: WholePlan) -> str:
+    """Count the steps, and warn that another answer may give a migration another downtime.
+
+    Fixes share a trial, so the others decide which nodes a new store gets. Detection time differs by node.
+    """
+    count = f"The plan has {count_steps(len(whole.steps), whole.migrations)}."
+    return f"{count} Downtimes vary with placement." if whole.migrations else count
 
 
 def _as_details(foot: Foot) -> Foot:
