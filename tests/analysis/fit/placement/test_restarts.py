@@ -262,6 +262,11 @@ def test_secrets_of_another_export_are_judged_unless_they_were_picked(
     assert ([*checked.not_restartable.columns["reason"]], len(list_unknown_needs(paths))) == (reasons, unknown)
 
 
+def test_a_gap_in_every_running_pod_is_not_worded_as_a_share(tmp_path: Path) -> None:
+    checked = gxsim.check(configured(tmp_path, envFrom=[{"secretRef": {"name": "db"}}]))
+    assert "whether the only running pod can restart" in " ".join(checked.unknown)
+
+
 def test_pods_without_their_nodes_are_checked_and_their_restart_is_unknown(tmp_path: Path) -> None:
     path = saved(tmp_path, [obj for obj in snapshot(namespace(), spec()) if obj["kind"] != "Node"])
     checked = gxsim.check(path)

@@ -152,7 +152,10 @@ def describe_restart_gaps(inspection: Inspection, namespace: str) -> Iterator[st
         counts = Counter([*sorted({required.kind for required in objects}) for objects in unknown]).most_common()
         missing = listed([_plural_kind(kind) for kind, _ in counts], 3)
         pods = f"{len(unknown)} of {counted(len(running), 'running pod')}"
-        yield f"It is unknown whether {pods} can restart (the input lacks their {missing})"
+        if len(unknown) == len(running):
+            pods = "the only running pod" if len(running) == 1 else f"all {len(running)} running pods"
+        their = "its" if len(unknown) == 1 else "their"
+        yield f"It is unknown whether {pods} can restart (the input lacks {their} {missing})"
 
 
 def describe_missing_nodes(inspection: Inspection) -> Iterator[str]:
