@@ -1,10 +1,10 @@
 """The scheduling queue, which runs the scheduler during a simulation and retries unschedulable pods."""
 
 import math
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence, Set
 from dataclasses import replace
 from functools import cache
-from itertools import chain
+from itertools import chain, takewhile
 from typing import ClassVar
 
 from msgspec import Struct
@@ -26,6 +26,9 @@ from gxsim.kube.state.records import SCHEDULER, TOLERANCE_S
 from gxsim.model.k8s.control_plane import ControlPlane
 
 MAX_DOUBLINGS = 60  # Enough doublings for a back-off to reach any cap.
+# kube-scheduler tries one pod at a time, and needs about a millisecond for each (`make bench-scheduler`). Retrying
+# fewer pods than one batch counts as instant.
+RETRY_BATCH_SIZE, RETRY_BATCH_S = 100, 0.1
 
 
 class Backoffs(Struct):
@@ -66,10 +69,9 @@ class Scheduler:
         self._on_pod_updates(state, now)
         events = self._read_cluster_events(state)
         if not (self._unschedulable or self._active or self._waiting):
+            self._queue.deferred_events = frozenset()
             return False
-        for pod in [pod for pod, entry in self._unschedulable.items() if entry.retry_on & events] if events else ():
-            del self._unschedulable[pod]
-            self._activate(state, pod, now)
+        self._requeue_after(state, events, now)
         self._flush(state, now)
         changed = self._poll_volumes(state, now)
         pods = [pod for pod in self._active if self._backoffs.until_s.get(pod, now) <= now + TOLERANCE_S]
@@ -93,12 +95,13 @@ class Scheduler:
         if not (self._unschedulable or self._active or self._waiting):
             return math.inf
         idle_s = self._idle_from_s(still_s)
-        tried_s = [
-            entry.tried_s for entry in self._unschedulable.values() if entry.tried_s <= idle_s or entry.failure is None
-        ]
-        flush_s = self._flush_s(min(tried_s)) if tried_s else math.inf
+        to_retry = (entry for entry in self._unschedulable.values() if entry.tried_s <= idle_s or entry.failure is None)
+        oldest = next(to_retry, None)
+        flush_s = self._flush_s(oldest.tried_s) if oldest else math.inf
+        retry_s = self._queue.retrying_until_s if self._queue.deferred_events else math.inf
         backoff_s = min((self._backoffs.until_s.get(pod, math.inf) for pod in self._active), default=math.inf)
-        return min(flush_s, backoff_s, min((waiting.poll_s for waiting in self._waiting.values()), default=math.inf))
+        poll_s = min((waiting.poll_s for waiting in self._waiting.values()), default=math.inf)
+        return min(flush_s, retry_s, backoff_s, poll_s)
 
     def skip(self, state: ClusterState, still_s: float, until_s: float) -> None:
         """Fast-forward to *until_s* without running the retries of pods that would stay unschedulable.
@@ -116,6 +119,8 @@ class Scheduler:
                 state.emit(tries._replace(last_s=entry.tried_s).aggregate(entry.failure))
                 for _ in range(min(tries.times, MAX_DOUBLINGS)):
                     self._back_off(pod, entry.tried_s)
+        for pod in sorted(self._unschedulable, key=lambda pod: self._unschedulable[pod].tried_s):
+            self._unschedulable[pod] = self._unschedulable.pop(pod)  # The oldest attempt stays first.
 
     def _idle_from_s(self, still_s: float) -> float:
         """Return the time after which a failed attempt means that the pod's retries can be fast-forwarded.
@@ -180,16 +185,39 @@ class Scheduler:
         self._queue.journal_seen = len(state.journal)
         return events
 
+    def _requeue_after(self, state: ClusterState, events: set[str], now: float) -> None:
+        """Requeue the unschedulable pods that the cluster *events* may help.
+
+        Retrying many pods takes time, and all events within that time lead to one further retry. Nominated pods do
+        not wait for it, because their back-off is short and the back-off queue is sorted by its end
+        (lessBackoffCompleted in pkg/scheduler/backend/queue/backoff_queue.go).
+        """
+        queue = self._queue
+        queue.deferred_events |= events
+        if now < queue.retrying_until_s - TOLERANCE_S:
+            self._requeue(state, self._find_helped(self.framework.nominated, events), now)
+        elif queue.deferred_events:
+            pods = self._find_helped(self._unschedulable, queue.deferred_events)
+            queue.deferred_events = frozenset()
+            queue.retrying_until_s = now + len(pods) // RETRY_BATCH_SIZE * RETRY_BATCH_S
+            self._requeue(state, pods, now)
+
+    def _find_helped(self, pods: Iterable[int], events: Set[str]) -> list[int]:
+        """Return those of *pods* that are unschedulable, and that one of the cluster *events* may help."""
+        return [pod for pod in pods if (entry := self._unschedulable.get(pod)) and entry.retry_on & events]
+
     def _flush(self, state: ClusterState, now: float) -> None:
         """Requeue the pods that have been unschedulable for longer than ``unschedulable_flush_s``."""
-        if not self._unschedulable or self._flush_s(self._first_tried_s()) > now + TOLERANCE_S:
-            return
-        for pod in [p for p, entry in self._unschedulable.items() if self._flush_s(entry.tried_s) <= now + TOLERANCE_S]:
+
+        def is_due(pod: int) -> bool:
+            return self._flush_s(self._unschedulable[pod].tried_s) <= now + TOLERANCE_S
+
+        self._requeue(state, list(takewhile(is_due, self._unschedulable)), now)
+
+    def _requeue(self, state: ClusterState, pods: Sequence[int], now: float) -> None:
+        for pod in pods:
             del self._unschedulable[pod]
             self._activate(state, pod, now)
-
-    def _first_tried_s(self) -> float:
-        return min([entry.tried_s for entry in self._unschedulable.values()])
 
     def _flush_s(self, tried_s: float) -> float:
         """Return the time of the first flush that requeues a pod last attempted at *tried_s*."""

@@ -227,8 +227,10 @@ class SchedulingQueue:
     node_restrictions: int = 0
     volume_revision: int = -1
     active: dict[int, None] = field(default_factory=dict)
-    unschedulable: dict[int, UnschedulablePod] = field(default_factory=dict)
+    unschedulable: dict[int, UnschedulablePod] = field(default_factory=dict)  # The oldest attempt comes first.
     waiting: dict[int, WaitingPod] = field(default_factory=dict)
+    retrying_until_s: float = -math.inf  # The end of the last retry of the unschedulable pods.
+    deferred_events: frozenset[str] = frozenset()  # The kinds of cluster events during that retry.
 
 
 # ---- stored in the API server ---------------------------------------------------------------------------------------

@@ -29,8 +29,12 @@ def slowest_detection_s(control_plane: ControlPlane) -> float:
 
 
 def list_detections(timeline: Timeline) -> list[Detection]:
-    """List the node failures in *timeline* that the control plane noticed while they lasted."""
-    return [failure for failure in list_node_failures(timeline) if failure.noticed_s < failure.repaired_s]
+    """List the node failures in *timeline* that the control plane noticed while they lasted.
+
+    Failures with the same times, such as those of a zone's nodes, are listed once.
+    """
+    distinct = dict.fromkeys(list_node_failures(timeline))
+    return [failure for failure in distinct if failure.noticed_s < failure.repaired_s]
 
 
 def list_node_failures(timeline: Timeline) -> list[Detection]:

@@ -221,6 +221,52 @@ def test_a_pod_that_lacks_room_wakes_when_a_pod_leaves_and_not_when_a_volume_cha
     assert state.pod_node[second] == 0
 
 
+def crowded(pending: int) -> tuple[ClusterState, Scheduler, list[int]]:
+    """Three small pods fill node a, and *pending* large ones have failed once."""
+    state, queue = scheduler(node("a", cpu="3"), node("b", cpu="500m"))
+    running = [state.create(f"small-{index}", template(cpu="1")) for index in range(3)]
+    large = template(cpu="3")
+    for index in range(pending):
+        state.create(f"large-{index}", large)
+    queue.reconcile(state, 0.0)
+    return state, queue, running
+
+
+@pytest.mark.parametrize(("pending", "bound_s", "retries"), [(99, 1.02, 3), (100, 1.1, 2), (250, 1.2, 2)])
+def test_events_during_a_long_retry_lead_to_one_more_at_its_end(pending, bound_s, retries) -> None:
+    state, queue, running = crowded(pending)
+    for pod, now in zip(running, (1.0, 1.01, 1.02), strict=True):
+        state.delete(pod)
+        queue.reconcile(state, now)
+    if not len(state.bound_pods()):
+        now = queue.due(state, now)
+        queue.reconcile(state, now)
+    assert (now, len(state.bound_pods())) == (pytest.approx(bound_s), 1)
+    assert tries(state) == pending * (1 + retries) - 1
+    assert queue.due(state, now) > 300
+
+
+def test_a_nominated_pod_does_not_wait_for_a_long_retry() -> None:
+    state, queue, running = crowded(200)
+    urgent = state.create("urgent", dataclasses.replace(template(cpu="2"), priority=1000))
+    queue.reconcile(state, 0.5)
+    victims = [pod for pod in running if state.pod_terminating[pod]]
+    for pod, now in zip(victims, (1.0, 1.01), strict=True):
+        assert state.pod_node[urgent] == PENDING
+        state.delete(pod)
+        queue.reconcile(state, now)
+    assert state.pod_node[urgent] == 0
+
+
+def test_the_flush_retries_the_oldest_attempt_after_skipped_retries_changed_the_order() -> None:
+    state, queue = scheduler(node("a", cpu="1"), node("b", cpu="500m"))
+    for now in (1.0, 100.0):
+        state.create(f"at-{now:.0f}", template(cpu="2"))
+        queue.reconcile(state, now)
+    queue.skip(state, 0.0, 350.0)  # This counts the retry of the first pod at 330 s.
+    assert queue.due(state, 350.0) == 420.0
+
+
 def test_a_pod_without_a_node_wakes_when_a_taint_goes_and_not_when_one_comes() -> None:
     state, queue = scheduler(node("a", cpu="1"), node("b", cpu="1"))
     state.create("large", template(cpu="2"))
