@@ -2,14 +2,22 @@
 
 from collections.abc import Callable
 from functools import wraps
+from hashlib import blake2b
 from sys import intern
 from typing import Any, cast
 
 from msgspec.json import encode
 
 MAX_CACHED = 1 << 15  # results per function; a snapshot lists all pods before the ReplicaSets that share their specs
-# Fields with few distinct values in a whole cluster, which are shared between any objects.
-RECURRING = frozenset({"projected", "resources", "tolerations", "readinessProbe", "livenessProbe", "securityContext"})
+# Fields that are shared between any objects.
+RECURRING = frozenset(
+    {
+        # These have few distinct values in a whole cluster.
+        *("projected", "resources", "tolerations", "readinessProbe", "livenessProbe", "securityContext", "ports"),
+        # A snapshot repeats these far apart: in a Deployment, its ReplicaSets and their pods, or in several nodes.
+        *("containers", "env", "volumes", "labels", "annotations", "matchLabels", "ownerReferences", "names"),
+    }
+)
 
 
 def cache_by_content[Reader: Callable[..., Any]](read: Reader) -> Reader:
@@ -21,7 +29,7 @@ def cache_by_content[Reader: Callable[..., Any]](read: Reader) -> Reader:
 
     @wraps(read)
     def cached(*parts: Any) -> Any:
-        content = encode(parts)
+        content = _digest(parts)
         result = known.get(content)
         if result is None:
             if len(known) >= MAX_CACHED:
@@ -45,15 +53,15 @@ class Interner:
         self._previous[obj["kind"]] = obj
 
     def share(self, value: dict[str, Any], earlier: dict[str, Any]) -> None:
-        """Replace the parts of *value* with those of *earlier* that are equal and at the same path."""
+        """Replace the parts of *value* that equal those of *earlier* at the same path, or that recur anywhere."""
         for key, part in value.items():
             other = earlier.get(key)
             if part == other:
                 value[key] = other
             elif type(part) is str:
                 value[key] = intern(part)
-            elif key in RECURRING:
-                value[key] = self._known.setdefault(encode(part), part)
+            elif key in RECURRING and (known := self._known.setdefault(_digest(part), part)) is not part:
+                value[key] = known
             elif type(part) is dict is type(other):
                 self.share(part, other)
             elif type(part) is list is type(other):
@@ -62,3 +70,8 @@ class Interner:
                         part[index] = other_element
                     elif type(element) is dict is type(other_element):
                         self.share(element, other_element)
+
+
+def _digest(value: Any) -> bytes:
+    """Return a key for the content of *value*. Its JSON text would be about as large as the value itself."""
+    return blake2b(encode(value), digest_size=16).digest()

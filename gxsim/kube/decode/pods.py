@@ -335,10 +335,22 @@ def _ran_s(status: kubernetes.PodStatus) -> float | None:
 
 def decode_pod_template(namespace: str, metadata: Object, spec: Object, written: Object | None = None) -> PodTemplate:
     """Decode a pod template from its *metadata* and *spec*. *written* is the spec before admission, if known."""
-    obj = {"metadata": {**metadata, "namespace": namespace}, "spec": spec, WRITTEN: written or {}}
+    if metadata.get("namespace") != namespace:
+        metadata = {**metadata, "namespace": namespace}
+    obj = {"metadata": metadata, "spec": spec, WRITTEN: written or {}}
     decoded = decode_struct(kubernetes.PodSpec, spec)
     fields, node_name = decode_shared_fields(decoded), decoded.node_name or ""
-    return _build_template(obj, decode_struct(ObjectMeta, obj["metadata"]), decoded, fields, node_name)
+    return _build_template(obj, decode_metadata(metadata), decoded, fields, node_name)
+
+
+def decode_metadata(metadata: Object) -> ObjectMeta:
+    """Decode *metadata*, keeping its own labels and annotations instead of copies."""
+    decoded = decode_struct(ObjectMeta, metadata)
+    if decoded.labels == (labels := metadata.get("labels")):
+        decoded.labels = labels
+    if decoded.annotations == (annotations := metadata.get("annotations")):
+        decoded.annotations = annotations
+    return decoded
 
 
 def _build_template(

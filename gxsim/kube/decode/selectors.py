@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Mapping, Sequence
+from functools import lru_cache
 from typing import Any
 
 from gxsim.kube.decode import structs as kubernetes
@@ -32,7 +33,12 @@ def selector_from_dict(selector: Mapping[str, Any] | None) -> LabelSelector:
 
 def equal_labels(labels: Mapping[str, Any] | None) -> LabelSelector:
     """Convert a plain label map, as used by a Service or ReplicationController, to a selector."""
-    return LabelSelector(tuple(Requirement(key, "In", (str(value),)) for key, value in (labels or {}).items()))
+    return LabelSelector(tuple(_require_label(key, str(value)) for key, value in (labels or {}).items()))
+
+
+@lru_cache(maxsize=1 << 10)  # the selectors of a workload, its ReplicaSets, Services and PDBs repeat their labels
+def _require_label(key: str, value: str) -> Requirement:
+    return Requirement(key, "In", (value,))
 
 
 def requirements(expressions: Sequence[kubernetes.SelectorRequirement] | None) -> tuple[Requirement, ...]:

@@ -34,14 +34,36 @@ from gxsim.loader.objects.objects import (
 )
 from gxsim.loader.objects.precedence import is_from_server, is_live
 from gxsim.model.k8s.snapshot_header import VALIDATED
+from gxsim.util.interning import Interner
 from gxsim.util.nested_fields import mapping_at
 from gxsim.util.sharing import SharedResults
 lazy from gxsim.kube.apiserver.validate import validate_object
 lazy from gxsim.kube.apiserver.validation.services import taken_node_port_violations
 
-AdmittedSpecs = dict[bytes, Object]  # the pod specs that were admitted in one context, by the written spec as JSON
 _LABEL_KEYS = b"atchLabelKeys"  # matchLabelKeys and mismatchLabelKeys, which copy labels into the spec
 _STORED = SharedResults[Document, Object | None]()
+
+
+class AdmittedSpecs:
+    """The pod specs that were admitted in one context. Workloads with equal written specs get the same one."""
+
+    def __init__(self) -> None:
+        self._by_content: dict[bytes, Object] = {}
+        self._interner = Interner()
+
+    def admit(self, pod: Object, context: AdmissionContext) -> Object:
+        """Return *pod* as admitted. The result shares all parts that admission leaves unchanged with *pod*."""
+        content = encode(pod["spec"])
+        involves_metadata = _LABEL_KEYS in content or context.limit_ranges_in(object_namespace(pod))
+        if not involves_metadata and content in self._by_content:
+            metadata = without_nulls(pod["metadata"])
+            self._interner.share(metadata, pod["metadata"])
+            return {**pod, "metadata": metadata, "spec": self._by_content[content]}
+        admitted = default_and_mutate(pod, context)
+        self._interner.share(admitted, pod)
+        if not involves_metadata:
+            self._by_content[content] = admitted["spec"]
+        return admitted
 
 
 def can_create(
@@ -245,7 +267,7 @@ def with_admitted_template(workload: Object, context: AdmissionContext, specs: A
     template = owner_spec.get("template") or {}
     metadata = {**(template.get("metadata") or {}), "namespace": object_namespace(workload)}
     pod = {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": template.get("spec") or {}}
-    admitted = default_and_mutate(pod, context) if specs is None else _admit_pod(pod, context, specs)
+    admitted = default_and_mutate(pod, context) if specs is None else specs.admit(pod, context)
     owner_spec = {
         **owner_spec,
         "template": {"metadata": admitted["metadata"], "spec": admitted["spec"], WRITTEN: pod["spec"]},
@@ -253,16 +275,6 @@ def with_admitted_template(workload: Object, context: AdmissionContext, specs: A
     if workload["kind"] == "CronJob":
         owner_spec = {**spec, "jobTemplate": {**spec["jobTemplate"], "spec": owner_spec}}
     return {**workload, "spec": owner_spec}
-
-
-def _admit_pod(pod: Object, context: AdmissionContext, specs: AdmittedSpecs) -> Object:
-    """Return *pod* as admitted. Its spec is shared through *specs*, unless admission also involves the metadata."""
-    content = encode(pod["spec"])
-    if _LABEL_KEYS in content or context.limit_ranges_in(object_namespace(pod)):
-        return default_and_mutate(pod, context)
-    if (spec := specs.get(content)) is None:
-        spec = specs[content] = default_and_mutate(pod, context)["spec"]
-    return {**pod, "metadata": without_nulls(pod["metadata"]), "spec": spec}
 
 
 def find_over_quota(live: Mapping[Identity, Object], new: Mapping[Identity, Object]) -> dict[Identity, str]:

@@ -126,7 +126,7 @@ def _build_uncached(documents: list[Document], overlays: list[Document], flaws: 
                 del applied[key]
     written, servers = _from_manifests(applied, replaced), list(select_control_plane_objects(applied.values()))
     context, stored, flags = AdmissionContext(), dict[Identity, Object](), read_flags(servers)
-    specs: AdmittedSpecs = {}
+    specs = AdmittedSpecs()
     for defaulting in (True, False):
         for key, (document, obj) in applied.items():
             if (key[1] in _CONTEXT_KINDS) != defaulting:

@@ -18,6 +18,7 @@ from gxsim.kube.decode.pods import (
     WRITTEN,
     claim_template,
     decode_amounts,
+    decode_metadata,
     decode_pod,
     decode_pod_template,
     epoch_s,
@@ -164,7 +165,7 @@ def _effective_pod_spec(workload_spec: Object, template: Object) -> Object:
 def parse_workload(obj: Object, source: str = "") -> Workload:
     """Convert a Deployment, StatefulSet, DaemonSet, ReplicaSet, ReplicationController, Job or CronJob."""
     kind, raw_spec = obj["kind"], obj.get("spec") or {}
-    metadata = decode_struct(kubernetes.ObjectMeta, obj["metadata"])
+    metadata = decode_metadata(obj["metadata"])
     spec = decode_struct(kubernetes.WorkloadSpec, raw_spec)
     status = decode_struct(kubernetes.WorkloadStatus, obj.get("status") or {})
     template_owner_spec = raw_spec["jobTemplate"]["spec"] if kind == "CronJob" else raw_spec

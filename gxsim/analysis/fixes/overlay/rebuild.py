@@ -316,8 +316,10 @@ def _find_manually_scaled(before: Sequence[Document], after: Sequence[Document])
 
     An applied manifest does not count, because it adds a document.
     """
-    pairs = ((old.value, new.value) for old, new in zip(before, after, strict=False) if old is not new)
-    edited = ((old, new) for old, new in pairs if len(before) == len(after) and _key(old) == _key(new))
+    if len(before) != len(after):
+        return set()
+    pairs = ((old.outline, new.outline) for old, new in zip(before, after, strict=True) if old is not new)
+    edited = ((old, new) for old, new in pairs if _key(old) == _key(new))
     return {_key(new) for old, new in edited if field_at(old, "spec", "replicas") != field_at(new, "spec", "replicas")}
 
 

@@ -98,7 +98,7 @@ def stop_sharing(monkeypatch):
     monkeypatch.setattr(SharedResults, "get", lambda _self, _subject, _arguments, compute, _tables=(): compute())
     monkeypatch.setattr(initial_state, "_can_copy", lambda *_: False)
     monkeypatch.setattr(admission, "_cache_key", id)
-    monkeypatch.setattr(admission, "_admit_pod", lambda pod, context, _specs: default_and_mutate(pod, context))
+    monkeypatch.setattr(admission.AdmittedSpecs, "admit", lambda _, pod, context: default_and_mutate(pod, context))
 
 
 def count_calls(monkeypatch, owner, name):
