@@ -3,6 +3,7 @@
 import math
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import closing
 from dataclasses import replace
 from functools import cached_property
 from operator import gt
@@ -55,7 +56,8 @@ MAX_ROLLOUT_S = 86_400.0  # an unfinished rollout is cut off after this time
 
 def simulate_rollout_baseline(start: SimulationStart, until_s: float) -> Timeline:
     """Simulate *start* until *until_s* with nothing applied, as the baseline for a rollout."""
-    return _create_simulation(start).run(until_s)
+    with closing(_create_simulation(start)) as simulation:
+        return simulation.run(until_s)
 
 
 def _create_simulation(start: SimulationStart) -> Simulation:

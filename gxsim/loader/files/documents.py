@@ -9,6 +9,7 @@ import json
 import re
 from collections.abc import Iterable, Sequence
 from pathlib import Path
+from sys import intern
 from typing import Any
 
 import msgspec
@@ -69,7 +70,7 @@ class Document:
         origin: SnapshotHeader | None = None,
     ):
         kind = value.get("kind") if isinstance(value, dict) else None
-        self.kind = qualify_kind(str(value.get("apiVersion")), kind) if isinstance(kind, str) else ""
+        self.kind = intern(qualify_kind(str(value.get("apiVersion")), kind)) if isinstance(kind, str) else ""
         self.value: Any = {**value, "kind": self.kind} if self.kind and self.kind != kind else value
         self._identity: Identity | None = None
         self._node = node

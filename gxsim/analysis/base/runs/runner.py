@@ -172,6 +172,7 @@ class SimulationStart:
         simulation = create_simulation(self, state, Streams(self.seed), ())
         simulation.settle()
         keep_initial_series(simulation.timeline)
+        simulation.close()
         keep_initial_cpu_columns(state, self.case.model)
         return state
 

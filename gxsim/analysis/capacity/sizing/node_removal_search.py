@@ -426,18 +426,15 @@ class RemovalSearch:
 
     def _check(self, count: int) -> RemovalPlan | Obstacle:
         """Return the plan with the first *count* removals, or what rules it out. The cheap checks come first."""
-        nodes, revision = self.removed[:count], self._revisions[count] if self._revisions else None
-        if revision is None:
-            if obstacle := self._screen(self.checkpoints[count], has_capacity=True):
-                return obstacle
-            names = [self.checkpoints[0].nodes[node].name for node in nodes]
-            first = Revision.first(self.case, known_state=self.checkpoints[0])
-            revision = first.apply_edits([join_removals("remove nodes", names)])
-            if damage := _describe_drain_damage(revision):
-                return damage
+        if not self._revisions and (obstacle := self._screen(self.checkpoints[count], has_capacity=True)):
+            return obstacle
+        drained = self._drain(count)
+        if isinstance(drained, str):
+            return drained
         assert self._verifier is not None
-        changed = self._verifier.prepare(revision.case, revision.placed.state)
-        state = revision.placed.state if changed.peak.case is changed.case else changed.peak.state
+        nodes, (case, state) = self.removed[:count], drained
+        changed = self._verifier.prepare(case, state)
+        state = state if changed.peak.case is changed.case else changed.peak.state
         if obstacle := self._screen(state):
             return obstacle
         orders = self._orders.check(state) if self._orders else None
@@ -445,6 +442,21 @@ class RemovalSearch:
             return _OrderObstacle(orders)
         verification = self._verifier.verify(changed, self.survive)
         return verification.added or RemovalPlan(nodes, state, None, None, verification=verification, orders=orders)
+
+    def _drain(self, count: int) -> tuple[Case, ClusterState] | str:
+        """Return the cluster after the first *count* removals, or describe the lasting damage of draining the nodes.
+
+        The revision is not returned, so that the runs of its drain are freed before the verifier makes its own.
+        """
+        if self._revisions:
+            revision = self._revisions[count]
+        else:
+            names = [self.checkpoints[0].nodes[node].name for node in self.removed[:count]]
+            first = Revision.first(self.case, known_state=self.checkpoints[0])
+            revision = first.apply_edits([join_removals("remove nodes", names)])
+            if damage := _describe_drain_damage(revision):
+                return damage
+        return revision.case, revision.placed.state
 
     def _screen(self, state: ClusterState, *, has_capacity: bool = False) -> PendingPods | str | None:
         """Return what rules out *state* without a run: admission, a Multi-Attach error, a changed load or requests."""

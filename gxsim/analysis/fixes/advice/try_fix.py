@@ -180,6 +180,7 @@ class _Search:
                 self._reject_attempt(attempt, setback.objection)
             return
         blamed = [attempt for attempt in group if attempt.candidate.workloads & setback.workloads] or group
+        del setback  # it holds the changed cluster
         for attempt in group:
             attempt.quotas, attempt.measured, attempt.not_helped = {}, {}, []
         # However costly the question is, the worst finding must not lose its trial through the fix of another.
@@ -206,6 +207,9 @@ class _Search:
                 room.nodes += likes
             elif setback is None or not _supply(group, setback, shares_nodes=not asks):
                 break
+            # Free the changed cluster before the next one is built.
+            del rollout
+            setback = setback._replace(find_nodes=tuple)
         return setback
 
     def _count_room(self, group: Sequence[Attempt]) -> Attempt | None:

@@ -96,7 +96,8 @@ class Revision:
 
     The first revision has no ``earlier`` and is the ``loaded`` Case itself. With ``strict``, it is an error if the API
     server rejects an edited object. ``known_state`` may spare building the first one; see ``build_initial_state``.
-    A caller that asks only about the changed cluster can save time by turning ``finds_outages`` off.
+    A caller that asks only about the changed cluster can save time by turning ``finds_outages`` off. That also saves
+    memory, because the runs are then not kept to find the harm in other orders of pods, or overloads.
     """
 
     loaded: Case
@@ -474,7 +475,8 @@ class Revision:
             roll_out_change, model=model, recreated=self.edit.recreated, labels=labels, finds_outages=self.finds_outages
         )
         if self.order_runs is None:
-            return roll_out(before, cluster, rejected, start=lambda: earlier.start)
+            result = roll_out(before, cluster, rejected, start=lambda: earlier.start)
+            return result if self.finds_outages else replace(result, orders=(), overload_finders=())
         shown = self.order_runs.shown
         reordered = replace(before, case=before.case.in_order(shown))
         result = roll_out(reordered, cluster, rejected, start=lambda: earlier.start.in_order(shown))

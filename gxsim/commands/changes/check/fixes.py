@@ -47,6 +47,7 @@ def fix_check(run: RuleRun, problems: Problems, *, is_brief: bool = False) -> li
 
     If the answer *is_brief*, only the problems that can get a block on the default screen get fixes.
     """
+    run.inspection.forget_rule_data()  # a trial needs as much memory again as the rules have
     fixes = _CheckFixes(run, problems).find(is_brief=is_brief) if problems.ranked else []
     if is_brief:
         return fixes

@@ -279,6 +279,7 @@ def _rehearse(inspection: Inspection, replacement: Replacement, nodes: Sequence[
     operator = create_operator(run=simulation)
     operator.begin(BEGIN_S)
     timeline = simulation.run(math.inf, is_over=lambda now: now >= (operator.over_s or math.inf) + SETTLE_S)
+    simulation.close()
     health = Health(timeline, start.case.model)
     spec = RunSpec(faults=(), horizon_s=timeline.horizon_s, routine_jobs_until_s=0.0)
     run = CompletedRun(spec=spec, state=state, timeline=timeline, tables={}, streams=streams)

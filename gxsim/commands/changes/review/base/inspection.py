@@ -351,6 +351,11 @@ class Inspection:
             self._computed[function] = function(self)
         return cast(T, self._computed[function])
 
+    def forget_rule_data(self) -> None:
+        """Free the large analyses that only rules read. They are computed again if one is needed."""
+        vars(self).pop("escalation", None)
+        self._computed.clear()
+
     def _token_secrets(self) -> Iterator[tuple[tuple[str, str], RbacSubject]]:
         """Yield ((namespace, name), ServiceAccount) for token Secrets in the input or listed by a ServiceAccount."""
         for (kind, namespace, name), document in self.documents.items():
