@@ -1,5 +1,7 @@
 """``try_fix`` with the question of ``lose``, and candidates that are written by hand."""
 
+import weakref
+
 import pytest
 
 import gxsim
@@ -8,9 +10,11 @@ from gxsim.analysis.base.fix_table import Fix, Label, Measure, TrialTerms
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.fixes.advice.candidate import TrialFinding, read_measure
 from gxsim.analysis.fixes.advice.question import Question, TrialReply
+from gxsim.analysis.fixes.advice.trial_checks import ClusterChecks
 from gxsim.analysis.fixes.advice.try_fix import TrialBudget, try_fix
 from gxsim.analysis.fixes.edits.revisions import apply_changes
 from gxsim.analysis.fixes.remediation.fixes import Objection, ObjectionCode
+from gxsim.util.gc_tuning import collector_paused
 from tests.support import builders as k8s
 
 
@@ -218,3 +222,17 @@ def test_an_undo_names_the_quota_that_was_tried_before_it(is_undo):
     [fix] = try_for_loss(ROOMY, outage("web", useless, replica("web", is_undo=is_undo)))
     assert (fix.label, fix.changes) == (Label.FIX, replica("web").changes)
     assert (useless.text in fix.text) == is_undo
+
+
+def test_a_rollout_that_lacks_a_node_is_freed_before_the_next_one(monkeypatch):
+    states, kept, check_pods = [], [], ClusterChecks.check_pods
+
+    def count_and_check(checks):
+        kept.append(sum(state() is not None for state in states))
+        states.append(weakref.ref(checks.new.start.state))
+        return check_pods(checks)
+
+    monkeypatch.setattr(ClusterChecks, "check_pods", count_and_check)
+    with collector_paused():
+        try_for_loss([*nodes(a="4", b="1"), *app("web", ["a"], cpu="3")], outage("web", replica("web")))
+    assert kept[:2] == [0, 0]
