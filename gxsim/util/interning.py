@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 from functools import wraps
-from hashlib import blake2b
+from hashlib import sha256
 from sys import intern
 from typing import Any, cast
 
@@ -29,7 +29,7 @@ def cache_by_content[Reader: Callable[..., Any]](read: Reader) -> Reader:
 
     @wraps(read)
     def cached(*parts: Any) -> Any:
-        content = _digest(parts)
+        content = sha256(encode(parts)).digest()  # the text itself would be larger than the result
         result = known.get(content)
         if result is None:
             if len(known) >= MAX_CACHED:
@@ -60,7 +60,7 @@ class Interner:
                 value[key] = other
             elif type(part) is str:
                 value[key] = intern(part)
-            elif key in RECURRING and (known := self._known.setdefault(_digest(part), part)) is not part:
+            elif key in RECURRING and (known := self._known.setdefault(encode(part), part)) is not part:
                 value[key] = known
             elif type(part) is dict is type(other):
                 self.share(part, other)
@@ -70,8 +70,3 @@ class Interner:
                         part[index] = other_element
                     elif type(element) is dict is type(other_element):
                         self.share(element, other_element)
-
-
-def _digest(value: Any) -> bytes:
-    """Return a key for the content of *value*. Its JSON text would be about as large as the value itself."""
-    return blake2b(encode(value), digest_size=16).digest()
