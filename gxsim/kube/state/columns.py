@@ -1,7 +1,7 @@
 """Column declarations, integer codes and small record types used by ClusterState."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from typing import NamedTuple
 
 import numpy as np
@@ -279,10 +279,10 @@ class Owner(NamespacedName):
     revision_name: str = ""
     named_template: PodTemplate | None = None
     current_template: PodTemplate | None = None
-    pod_templates: Mapping[int, PodTemplate] = field(default_factory=dict)
-    pod_names: Mapping[int, str] = field(default_factory=dict)
-    role_labels: Mapping[int, Mapping[str, str]] = field(default_factory=dict)
-    role_templates: Mapping[PodTemplate, int] = field(default_factory=dict)
+    pod_templates: Mapping[int, PodTemplate] = frozendict()
+    pod_names: Mapping[int, str] = frozendict()
+    role_labels: Mapping[int, Mapping[str, str]] = frozendict()
+    role_templates: Mapping[PodTemplate, int] = frozendict()
 
     def copy(self) -> Owner:
         """Return a shallow copy. This is ten times faster than ``dataclasses.replace``."""

@@ -36,4 +36,5 @@ def record_immediate_failure(start: SimulationStart, targets: Sequence[ObjectTar
         run.timeline.level(key, 0.0, 1.0)
         run.timeline.level(key, BEGIN_S, levels[key])
     run.timeline.close(2 * BEGIN_S)
+    run.close()
     return Health(run.timeline, start.case.model)

@@ -248,7 +248,8 @@ class _OrderMeter:
     @cached_property
     def baseline(self) -> Health:
         simulation = create_simulation(self.start, self.start.copy_state_for(()), Streams(self.start.seed), ())
-        return Health(simulation.run(self.horizon_s), self.start.case.model)
+        with closing(simulation):
+            return Health(simulation.run(self.horizon_s), self.start.case.model)
 
     def run_order(self, order: int) -> _MeasuredOrder:
         other = self.start.in_order(order)
