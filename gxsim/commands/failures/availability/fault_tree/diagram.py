@@ -22,7 +22,8 @@ from gxsim.util.progress import SIMULATE, step
 
 _START = -1
 NODE_CAPACITY = 1 << 23  # of a manager, which cannot grow; memory is taken only as it fills
-CACHE_CAPACITY = 1 << 16
+# Entries of the operation cache for each node of the limit. With too few, an operation that takes seconds takes hours.
+CACHE_ENTRIES_PER_NODE = 10
 MAX_BITS = 1 << 14  # OxiDD recurses once per bit, with about 130 bytes of the native stack, whose overflow is a crash
 _PAIRS_PER_NODE = 5_000  # a BDD operation can cost the product of two sizes and cannot be interrupted
 
@@ -324,7 +325,7 @@ def compile_bdd(
     if bits > MAX_BITS:
         return None
     # No result depends on earlier gates, and no worker is forked with the threads of a manager.
-    manager = BCDDManager(NODE_CAPACITY, CACHE_CAPACITY, 1)
+    manager = BCDDManager(NODE_CAPACITY, CACHE_ENTRIES_PER_NODE * max_nodes, 1)
     manager.add_vars(bits)
     try:
         return _as_arrays(manager, _BddBuilder(manager, formula, events, max_nodes).build_root(root), bits)
