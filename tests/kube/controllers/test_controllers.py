@@ -267,6 +267,24 @@ def test_the_flush_retries_the_oldest_attempt_after_skipped_retries_changed_the_
     assert queue.due(state, 350.0) == 420.0
 
 
+def test_the_retry_of_a_pod_that_failed_since_the_last_change_is_no_work() -> None:
+    state, queue = scheduler(node("a", cpu="1"), node("b", cpu="500m"))
+    state.create("large", template(cpu="2"))
+    queue.reconcile(state, 1.0)
+    assert queue.busy_s(state, 1.0, still_s=1.0) == 330.0
+    assert queue.busy_s(state, 1.0, still_s=0.0) == math.inf
+
+
+def test_the_retry_of_a_pod_whose_volume_timed_out_is_never_skipped() -> None:
+    pvc = builders.pvc("app/data", storageClassName="local")
+    state, queue = scheduler(node("a"), node("b"), builders.storage_class("local"), pvc)
+    state.create("db", template(volumes=[{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]))
+    queue.reconcile(state, 0.0)
+    queue.reconcile(state, 600.0)  # Nothing has provisioned the volume.
+    assert tries(state) == 0
+    assert queue.busy_s(state, 600.0, still_s=0.0) == 900.0
+
+
 def test_a_pod_without_a_node_wakes_when_a_taint_goes_and_not_when_one_comes() -> None:
     state, queue = scheduler(node("a", cpu="1"), node("b", cpu="1"))
     state.create("large", template(cpu="2"))

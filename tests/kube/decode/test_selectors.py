@@ -2,7 +2,7 @@
 
 import pytest
 
-from gxsim.kube.decode.selectors import parse_field_query, parse_label_query
+from gxsim.kube.decode.selectors import parse_field_query, parse_label_query, selector_from_dict
 from gxsim.model.k8s.selectors import Requirement
 
 
@@ -24,6 +24,11 @@ def test_each_term_of_a_label_selector_is_a_requirement(text, expected):
 def test_an_invalid_label_selector_is_rejected(text):
     with pytest.raises(ValueError, match="expected a label selector"):
         parse_label_query(text)
+
+
+def test_a_selector_may_have_only_expressions():
+    selector = selector_from_dict({"matchExpressions": [{"key": "app", "operator": "Exists"}]})
+    assert selector.requirements == (Requirement("app", "Exists"),)
 
 
 def test_a_field_selector_compares_values_that_no_label_could_have():

@@ -1,6 +1,7 @@
 """What the search for nodes to remove remembers about those that stay."""
 
 import math
+from unittest.mock import Mock
 
 import numpy as np
 import pytest
@@ -105,3 +106,24 @@ def test_a_stalled_search_tries_one_node_of_each_kind_in_a_batch(monkeypatch):
     search = RemovalSearch(case, state, costs, FailureTolerance(), (), guard=guard)
     assert list(search.remove_nodes(range(6), math.inf)) == [state.node_index["spare"]]
     assert tried == ["full-4", "full-3", "full-2", "full-1", "spare"]
+
+
+@pytest.mark.parametrize(("simulates", "removed"), [(False, []), (True, [1])])
+def test_the_estimate_of_a_drain_rules_out_a_removal_only_until_it_is_simulated(monkeypatch, simulates, removed):
+    case = gxsim.load(b.snapshot(b.node("kept"), b.node("spare")))
+    state = place_case(case).state
+    verifier = Mock()
+    verifier.prepare.return_value = Mock(case=case, peak=Mock(case=case))
+    verifier.verify.return_value.added = None
+    guard = RemovalGuard(state, NO_RESERVES)
+    search = RemovalSearch(
+        case, state, np.ones(2), FailureTolerance(), (), simulates=simulates, verifier=verifier, guard=guard
+    )
+    assert list(search.remove_nodes([1], math.inf)) == [1]
+    estimate = search.state
+
+    def reject_estimate(_, after):
+        return "rejected" if after is estimate else ""
+
+    monkeypatch.setattr(node_removal_search, "_describe_new_rejection", reject_estimate)
+    assert search.verified_plan().nodes == removed

@@ -10,7 +10,7 @@ from gxsim.analysis.fit.placement.place import place_case
 from gxsim.analysis.fit.placement.restart_tables import build_not_restartable_table
 from gxsim.commands.changes.check.check import CheckResult, load_for_check
 from gxsim.commands.changes.check.rules.pod_security_rules import pod_security_findings, rejected_pod_findings
-from gxsim.commands.changes.check.rules.restart_rules import restart_findings
+from gxsim.commands.changes.check.rules.restart_rules import describe_restart_gaps, restart_findings
 from gxsim.commands.changes.review.base.inspection import Inspection
 from gxsim.loader.case import Case
 from gxsim.loader.load_options import LoadOptions
@@ -265,6 +265,24 @@ def test_secrets_of_another_export_are_judged_unless_they_were_picked(
 def test_a_gap_in_every_running_pod_is_not_worded_as_a_share(tmp_path: Path) -> None:
     checked = gxsim.check(configured(tmp_path, envFrom=[{"secretRef": {"name": "db"}}]))
     assert "whether the only running pod can restart" in " ".join(checked.unknown)
+
+
+@pytest.mark.parametrize(
+    ("with_secret", "expected"),
+    [
+        (1, "1 of 3 running pods can restart (the input lacks its Secrets)"),
+        (2, "2 of 3 running pods can restart (the input lacks their Secrets)"),
+        (3, "all 3 running pods can restart (the input lacks their Secrets)"),
+    ],
+)
+def test_a_gap_counts_the_running_pods_that_have_it(with_secret: int, expected: str) -> None:
+    needy = builders.deployment("shop/api", with_secret)
+    needy["spec"]["template"]["spec"]["containers"][0]["envFrom"] = [{"secretRef": {"name": "db"}}]
+    plain = builders.deployment("shop/web", 3 - with_secret)
+    objects = [*builders.running(needy, ["a"] * with_secret), *builders.running(plain, ["a"] * (3 - with_secret))]
+    case = gxsim.load([*builders.snapshot(node("a")), *objects])
+    [gap] = describe_restart_gaps(Inspection(place_case(case), case.objects), "")
+    assert gap == f"It is unknown whether {expected}"
 
 
 def test_pods_without_their_nodes_are_checked_and_their_restart_is_unknown(tmp_path: Path) -> None:
