@@ -47,6 +47,11 @@ def belongs_to_node(state: ClusterState, pod: int) -> bool:
     return pod_workload_kind(state, pod) == "DaemonSet" or bool(state.details.pod_static[pod])
 
 
+def is_per_node_pod(state: ClusterState, pod: int) -> bool:
+    """Return True for a pod that comes and goes with its node, also if an operator runs it instead of a DaemonSet."""
+    return belongs_to_node(state, pod) or returns_with_node(state.template_of(pod))
+
+
 def can_use_node(template: PodTemplate, node: Node) -> bool:
     """Return True if pods of *template* select *node*, and tolerate its taints."""
     return selects_node(template, node) and not first_untolerated(node.taints, template.tolerations)

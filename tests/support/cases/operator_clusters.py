@@ -92,13 +92,13 @@ def patroni(on="ab", *, selector=True, **dcs):
     return [stateful_set, *pods, *objects, pdb, *operator("ops/zalando", "d", "postgres-operator:1")]
 
 
-def longhorn(on="abc"):
+def longhorn(on="abc", **fields):
     objects = []
     for node in on:
         name = f"instance-manager-{node}"
         labels = {"longhorn.io/component": "instance-manager", "longhorn.io/node": node}
         owner = b.owner_reference("InstanceManager", name)
-        objects += [b.pod(f"lh/{name}", node, labels=labels, owner=owner, restartPolicy="Never")]
+        objects += [b.pod(f"lh/{name}", node, labels=labels, owner=owner, restartPolicy="Never", **fields)]
         objects += [b.pdb(f"lh/{name}", labels, minAvailable=1)]
     return objects
 

@@ -1,7 +1,8 @@
 """Decide which pods ``--growth`` adds, so that the requests of each node pool follow the rate.
 
 Growth means more workloads like the present ones. A workload that is safe to copy gets replicas, and any other gets
-stand-ins. DaemonSets, static pods, kube-system and the pods of tainted control-plane nodes do not grow.
+stand-ins. The pods that each node has of its own do not grow: those of DaemonSets, static pods, and those of operators
+such as Longhorn. Neither do kube-system and the pods of tainted control-plane nodes.
 
 The added pods depend on the factor alone, and a larger factor never removes a replica. So a forecast that reaches a
 factor month by month has the same pods as ``size`` has at once.
@@ -17,7 +18,7 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.fit.displaced_pods import belongs_to_node
+from gxsim.analysis.fit.displaced_pods import is_per_node_pod
 from gxsim.analysis.fit.placement.required_quotas import RequiredQuotas
 from gxsim.analysis.fixes.edits.load import LoadScope, resolve_load_scope
 from gxsim.analysis.fixes.edits.replica_growth import (
@@ -127,7 +128,8 @@ class DemandGrowth:
         self._cohorts = [self._add_cohort(scopes, groups) for (_, scopes, _), groups in members.items()]
         for position, name in enumerate(names):
             if name and name not in exempt and not any(position in group.scopes for group in self.groups):
-                raise ScenarioError(Argument("growth", name), "it has no pods that could grow; DaemonSets follow nodes")
+                problem = "it has no pods that could grow; DaemonSets and other per-node pods follow nodes"
+                raise ScenarioError(Argument("growth", name), problem)
 
     def count_copies(self, factors: Sequence[float]) -> Floats:
         """Return the pods that each group gains, given the factor of each name. A fraction is a partial stand-in."""
@@ -296,7 +298,7 @@ def group_growing_pods(state: ClusterState, scopes: Sequence[LoadScope]) -> Iter
         is_on_control_plane = has_workers and pool is not None and pool.is_control_plane
         if not covering or (is_on_control_plane and not any(scope.workload for scope in covering)):
             continue
-        if not (belongs_to_node(state, pod) or state.template_of(pod).scheduling_gates):
+        if not (is_per_node_pod(state, pod) or state.template_of(pod).scheduling_gates):
             size = tuple(state.requests_of(pod).tolist())
             groups[pool.name if pool else "", key, size].append(pod)
     for (pool_name, _, _), pods in sorted(groups.items()):

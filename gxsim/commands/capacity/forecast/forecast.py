@@ -144,8 +144,9 @@ def forecast(
     -----
     **Growth.** A plan takes *growth* or *load*, but not both. Under *growth*, the requests of each pool follow the
     rate. Workloads that are safe to copy get replicas. Others, such as databases, get placeholder pods, which only take
-    capacity. DaemonSets and ``kube-system`` do not grow. A pool whose pods use more than they request is planned by
-    that usage, but quotas are always planned by requests.
+    capacity. ``kube-system`` does not grow, and neither do per-node pods, such as those of DaemonSets and Longhorn's
+    instance managers. A pool whose pods use more than they request is planned by that usage, but quotas are always
+    planned by requests.
 
     **Rates.** The period of a rate is a week, month, quarter, half-year or year. The narrowest rate applies, and pods
     without a rate do not grow. The middle of a range gives the table and the verdict, and defaults to the mean of the

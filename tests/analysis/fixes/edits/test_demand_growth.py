@@ -13,11 +13,13 @@ from gxsim.analysis.fixes.edits.stand_ins import is_stand_in
 from gxsim.cli import app
 from gxsim.commands.report.render import render
 from gxsim.errors import ScenarioError
+from gxsim.kube.decode.pods import MIRROR
 from gxsim.kube.state import CPU, MEMORY
 from gxsim.model.base.notes import GapReason
 from gxsim.model.k8s.node import HOSTNAME
 from tests.support import builders as b
 from tests.support.answers import fixes
+from tests.support.cases.operator_clusters import longhorn
 
 NODES = [b.node(name, cpu="16", memory="64Gi") for name in "abc"]
 WEB = b.deployment("shop/web", 4, cpu="100m", memory="128Mi")
@@ -80,6 +82,20 @@ def test_who_gets_replicas_and_who_stand_ins(load, workload, text, expected):
     case, added = grow_case(load(*NODES, workload), [text])
     assert (added.replicas, added.stand_ins) == expected
     assert gxsim.place(case).waiting == 0
+
+
+@pytest.mark.parametrize(
+    ("pods", "stand_ins"),
+    [
+        (longhorn("a", cpu="2"), 0),
+        ([b.pod("edge/proxy-a", "a", cpu="2", metadata={"annotations": {MIRROR: "1"}})], 0),
+        ([b.pod("edge/proxy-a", "a", cpu="2")], 1),
+    ],
+    ids=["instance manager", "static pod", "bare pod"],
+)
+def test_per_node_pods_do_not_grow(load, pods, stand_ins):
+    _, added = grow_case(load(*b.snapshot(*NODES), *b.running(WEB, on="aaaa"), *pods), ["2x"])
+    assert (added.replicas, added.stand_ins) == (4, stand_ins)
 
 
 def test_a_snapshot_keeps_its_pods_and_wants_the_new_replicas(load):

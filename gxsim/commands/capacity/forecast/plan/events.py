@@ -16,7 +16,7 @@ from gxsim.analysis.base.change import Change
 from gxsim.analysis.capacity.changes import change_input
 from gxsim.analysis.fit.buying.copies import choose_copied_nodes
 from gxsim.analysis.fit.buying.trial_nodes import add_node, create_pods
-from gxsim.analysis.fit.displaced_pods import belongs_to_node, is_pinned_to_nodes
+from gxsim.analysis.fit.displaced_pods import belongs_to_node, is_per_node_pod, is_pinned_to_nodes
 from gxsim.analysis.fixes.edits.edits import CHANGE_ORDER, parse_edits
 from gxsim.analysis.fixes.edits.revisions import apply_changes
 from gxsim.analysis.fixes.edits.stand_ins import build_stand_in
@@ -279,7 +279,7 @@ def remove_node(cluster: PlannedCluster, row: int) -> list[str]:
     """
     state, replacements, pinned = cluster.state, [], []
     for pod in pods_on_nodes(state, [row]):
-        if belongs_to_node(state, pod):
+        if is_per_node_pod(state, pod):
             state.delete(pod)
         elif is_pinned_to_nodes(state, pod, [row]):
             pinned.append(cluster.workload_of(state, pod))

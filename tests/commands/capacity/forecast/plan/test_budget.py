@@ -22,6 +22,7 @@ from gxsim.util.units import read_quantity
 from tests.support import builders as b
 from tests.support.answers import grid_rows
 from tests.support.cases.capacity import PLAN_START
+from tests.support.cases.operator_clusters import longhorn
 from tests.support.node_pools import app, karpenter_node, node_pool
 from tests.support.unequal import zonal_store
 
@@ -256,3 +257,10 @@ def test_the_limit_of_a_pool_is_never_cut(write):
     limit = replace(plan.steps[0], kind=StepKind.POOL_LIMIT, month=4, amounts={"cpu": read_quantity(40)})
     grid = plan_grid(plan.with_steps([limit]))
     assert grid.min_rows == len(grid.rows) == 2
+
+
+def test_an_instance_manager_retires_with_its_node():
+    case = gxsim.load([*b.snapshot(*NODES), *longhorn("ab", cpu="1"), b.pod("shop/bare", "a", cpu="2")])
+    cluster = PlannedCluster(case, place_case(case).state)
+    assert remove_node(cluster, 0) == ["shop/bare"]
+    assert len(cluster.state.pending_pods()) == 1
