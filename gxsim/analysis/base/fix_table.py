@@ -10,7 +10,7 @@ from gxsim.analysis.base.change import Change, format_options
 from gxsim.analysis.base.fix_locations import FixLocation
 from gxsim.analysis.base.patch import Patch
 from gxsim.analysis.base.stage import MigrationStage
-from gxsim.analysis.base.step_names import name_steps
+from gxsim.analysis.base.step_names import StepNamer
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import AnyTable, Row, Table, TableSchema, TypedCell
 from gxsim.util.sentences import Command, Sentence, join_sentences
@@ -238,9 +238,9 @@ def build_need(text: str) -> Fix:
 
 def tabulate_fixes(fixes: Iterable[Fix]) -> Table[FixRow]:
     """Build the table ``fixes``. They are numbered in their order."""
-    rows = []
+    rows, namer = [], StepNamer()
     for number, fix in enumerate(dict.fromkeys(fixes), 1):
-        options, steps = format_options(fix.changes), _name_steps(fix)
+        options, steps = format_options(fix.changes), _name_steps(fix, namer)
         for measure, before, after in fix.findings or [MeasuredFinding(Measure(""), None)]:
             where = shlex.join(f"{column}={value}" for column, value in measure.where)
             row = FixRow(number, str(fix.label), fix, fix.note, options, measure.name, where, before, after, steps)
@@ -248,10 +248,10 @@ def tabulate_fixes(fixes: Iterable[Fix]) -> Table[FixRow]:
     return FIXES.build(rows)
 
 
-def _name_steps(fix: Fix) -> tuple[str, ...]:
+def _name_steps(fix: Fix, namer: StepNamer) -> tuple[str, ...]:
     if fix.steps is not None:
         return fix.steps
-    return name_steps(fix.changes, fix.stages) if fix.label is Label.FIX else ()
+    return namer.name_steps(fix.changes, fix.stages) if fix.label is Label.FIX else ()
 
 
 def defer_fixes(find: Callable[[], Iterable[Fix]]) -> Table[FixRow]:

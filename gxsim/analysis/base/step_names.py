@@ -1,7 +1,8 @@
 """Name the steps of a plan after their changes, so that the table ``fixes`` can name them before there is a plan."""
 
 import re
-from collections.abc import Sequence
+from collections.abc import Container, Sequence
+from itertools import count
 
 from gxsim.analysis.base.change import WITH, Change
 from gxsim.analysis.base.stage import MigrationStage
@@ -46,11 +47,36 @@ def list_setting_changes(changes: Sequence[Change], stages: Sequence[MigrationSt
     return [change for change in changes if not (name_supply(change) or change in migrations)]
 
 
-def name_steps(changes: Sequence[Change], stages: Sequence[MigrationStage]) -> tuple[str, ...]:
-    """Name the steps of a fix with these *changes* and *stages*, in their order."""
-    supplies = dict.fromkeys(filter(None, map(name_supply, changes)))
-    setting = map(name_setting, list_setting_changes(changes, stages)[:1])
-    return *supplies, *setting, *(stage.name for stage in stages)
+def find_free_name(name: str, taken: Container[str]) -> str:
+    """Return *name*, with a number if another step has *taken* it."""
+    candidates = (f"{name}-{number}" if number > 1 else name for number in count(1))
+    return next(free for free in candidates if free not in taken)
+
+
+class StepNamer:
+    """Names the steps of one fix after another, as a plan with all of them would."""
+
+    def __init__(self) -> None:
+        self._names: dict[Change | MigrationStage, str] = {}
+        self._taken: set[str] = set()
+
+    def name_steps(self, changes: Sequence[Change], stages: Sequence[MigrationStage]) -> tuple[str, ...]:
+        """Name the steps of the next fix, which has these *changes* and *stages*, in their order."""
+        settings = list_setting_changes(changes, stages)
+        shared = [self._names[change] for change in settings if change in self._names]
+        if new := [change for change in settings if change not in self._names]:
+            self._add_step(name_setting(new[0]), new)
+        for stage in stages:
+            if stage not in self._names:
+                self._add_step(stage.name, [stage])
+        supplies = filter(None, map(name_supply, changes))
+        parts: list[Change | MigrationStage] = [*new, *stages]
+        return tuple(dict.fromkeys([*supplies, *shared, *(self._names[part] for part in parts)]))
+
+    def _add_step(self, name: str, parts: Sequence[Change | MigrationStage]) -> None:
+        name = find_free_name(name, self._taken)
+        self._taken.add(name)
+        self._names |= dict.fromkeys(parts, name)
 
 
 def _join_words(*words: str) -> str:

@@ -9,13 +9,18 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from enum import IntEnum, auto
-from itertools import count
 
 from gxsim.analysis.base.change import Change, format_options
 from gxsim.analysis.base.fix_table import Effort, Fix, list_measured_objects
 from gxsim.analysis.base.patch import Patch
 from gxsim.analysis.base.stage import MigrationStage
-from gxsim.analysis.base.step_names import list_setting_changes, match_quota_limit, name_setting, name_supply
+from gxsim.analysis.base.step_names import (
+    find_free_name,
+    list_setting_changes,
+    match_quota_limit,
+    name_setting,
+    name_supply,
+)
 from gxsim.analysis.fit.placement.admission_denials import describe_quota_limits
 from gxsim.analysis.fixes.advice.candidate import as_full_sentence
 from gxsim.analysis.fixes.remediation.fixes import find_copied_node
@@ -211,8 +216,7 @@ class _StepBuilder:
             )
 
     def _find_free_name(self, name: str) -> str:
-        candidates = (f"{name}-{number}" if number > 1 else name for number in count(1))
-        return next(free for free in candidates if free not in self._steps and free not in self._supplies)
+        return find_free_name(name, {*self._steps, *self._supplies})
 
 
 def _join_supplies(groups: Iterable[Sequence[Change]]) -> dict[str, tuple[Change, ...]]:

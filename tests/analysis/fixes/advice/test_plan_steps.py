@@ -117,6 +117,14 @@ def test_the_table_names_the_steps_of_tried_fixes_before_there_is_a_plan():
     assert [tuple(row["steps"]) for row in rows] == [tuple(step.name for step in arrange_steps([fix])), ()]
 
 
+def test_the_table_numbers_namesakes_as_the_plan_does():
+    gpu, metal = Change("add_node", "like=gpu-01"), Change("add_node", "like=metal-01")
+    fixes = [tried(gpu), tried(metal), tried(gpu, Change(WITH, "pdb=shop/web")), migration("a/db"), migration("b/db")]
+    names = [tuple(row["steps"]) for row in tabulate_fixes(fixes).rows()]
+    assert names == [fix.steps for fix in with_step_names(fixes, arrange_steps(fixes))]
+    assert names[:3] == [("add-nodes",), ("add-nodes-2",), ("add-nodes", "shop-web-pdb")]
+
+
 def test_a_step_records_the_total_of_its_kind_without_the_nodes_that_the_plan_removes():
     fixes = [tried(node("a1"), node("a1")), tried(node("a2")), tried(node("b1")), tried(Change("remove_node", "a2"))]
     steps = yaml.safe_load(plan_file(join_steps(fixes), two_zones())["plan.yaml"])["spec"]["steps"]
