@@ -106,6 +106,16 @@ def group_by_pool(nodes: Sequence[Node], cluster: Cluster) -> dict[str, list[Nod
     return {**parts, **pools}
 
 
+def find_pool_labels(node: Node, cluster: Cluster) -> dict[str, str]:
+    """Return the labels that put *node* into its pool. Unlike the pool's name, they do not change with later nodes."""
+    needs = _POD_NEEDS.get(Cluster, (cluster.workloads, cluster.pods), partial(_find_pod_needs, cluster))
+    rules = [rule for rule in needs.requirements if _can_split_pools(rule.key)]
+    peers = [other for other in cluster.nodes if _find_blocking_taints(other) == _find_blocking_taints(node)]
+    selected = {rule.key for rule in _find_selecting_rules(node, rules)}
+    splitting = {key for key in selected if any(peer.labels.get(key) != node.labels[key] for peer in peers)}
+    return {key: node.labels[key] for key in (NODE_POOL_LABEL, *GROUP_LABELS, *sorted(splitting)) if key in node.labels}
+
+
 def is_tainted_control_plane(node: Node, cluster: Cluster) -> bool:
     """Return True for a control-plane node of *cluster* that keeps ordinary pods off."""
     if node.name in cluster.api_server_nodes and _find_blocking_taints(node):

@@ -124,6 +124,11 @@ def is_per_node_label(key: str) -> bool:
     return key.lower().endswith(("node", "nodename", "nodeid", "host", "hostname"))
 
 
+def is_gpu(resource: str) -> bool:
+    """Return True for a resource such as ``nvidia.com/gpu``."""
+    return resource.endswith("/gpu")
+
+
 def is_extended(resource: str) -> bool:
     """Return True for an extended resource such as ``nvidia.com/gpu``, or for huge pages."""
     return "/" in resource or resource.startswith(HUGE_PAGES)

@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, fields
 
 from gxsim.model.base.fields import spec
+from gxsim.util.units import read_quantity
 
 KIND = "Plan"
 EFFORTS = SETTING, MIGRATION = "Setting", "Migration"
@@ -53,11 +54,20 @@ class PlannedFix:
         "missing. With 0, it always adds its nodes",
     )
     node_labels: Mapping[str, str] = spec(factory=dict, doc="The labels of the nodes that `totalNodes` counts")
+    node_taints: tuple[str, ...] | None = spec(
+        None, doc="All permanent taints that keep pods off them, such as `db=true:NoSchedule`. By default, any"
+    )
+    node_resources: Mapping[str, str] = spec(factory=dict, doc="Their allocatable resources or capacity, within 10%")
     changes: tuple[PlanChange, ...] = spec(doc="The changes that simulate the step")
 
     def __post_init__(self) -> None:
         if not self.changes:
             raise ValueError("changes: expected at least one, such as 'with: spread=shop/web'; or delete the step")
+        for name, amount in self.node_resources.items():
+            try:
+                read_quantity(amount)
+            except ValueError as error:
+                raise ValueError(f"nodeResources: {name}: {error}") from None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -1,8 +1,14 @@
-"""Count the nodes of a kind, so that a step which adds some can record its total and later add only what is missing."""
+"""Count the nodes of a kind, so that a step which adds some can record its total and later add only what is missing.
+
+A kind is a zone, a machine type, a pool and a size. The type alone is not enough: K3s and RKE2 give all nodes the same.
+A larger node is of another kind, because it would otherwise count for two steps.
+"""
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
+from fractions import Fraction
 from itertools import chain
+from typing import NamedTuple
 
 from gxsim.analysis.base.change import Change
 from gxsim.analysis.fixes.edits.documents import nodes_as_documents
@@ -10,13 +16,29 @@ from gxsim.analysis.fixes.edits.edits import parse_edits, resolve_node_sets
 from gxsim.analysis.fixes.remediation.fixes import find_copied_node
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
+from gxsim.loader.node_pools.membership import find_common_taints, find_pool_labels
 from gxsim.loader.node_pools.node_sets import find_nodes, find_one_node
-from gxsim.loader.nodes.node_shape import split_shape
-from gxsim.model.k8s.node import ZONE_LABELS
-from gxsim.util.nested_fields import mapping_at
+from gxsim.loader.nodes.node_shape import SOURCE, split_shape
+from gxsim.loader.objects.objects import parse_node
+from gxsim.model.k8s.node import ZONE_LABELS, Node, is_gpu
+from gxsim.util.units import format_quantity, parse_quantity
 
-Labels = Mapping[str, str]
 KIND_LABELS = (ZONE_LABELS[0], "node.kubernetes.io/instance-type")  # unlike its name, these outlast a node
+SIZE_TOLERANCE = 0.1  # assumed: equal machines differ by less, in what their firmware and their kubelet reserve
+MIB = 2**20
+
+
+class PlannedNode(NamedTuple):
+    """The *labels*, the *taints* and the *resources* that make nodes one kind. What it leaves out may be anything."""
+
+    labels: Mapping[str, str] = frozendict()
+    taints: Sequence[str] | None = None
+    resources: Mapping[str, str] = frozendict()
+
+    @property
+    def amounts(self) -> dict[str, int]:
+        """The resources in the units of a Node."""
+        return {name: int(parse_quantity(text) * _count_units(name)) for name, text in self.resources.items()}
 
 
 class NodeCounter:
@@ -30,41 +52,85 @@ class NodeCounter:
                     leaving.update(
                         find_nodes(case.cluster, change.value, domains=case.model.failure_domains).node_names
                     )
-        self._nodes: list[Labels] = [node.labels for node in case.cluster.nodes if node.name not in leaving]
+        staying = (node for node in case.cluster.nodes if node.name not in leaving)
+        self._nodes = [(node, _list_taints(node)) for node in staying]
 
-    def count(self, labels: Labels) -> int:
-        """Count the nodes that have all *labels*."""
-        return sum(labels.items() <= node.items() for node in self._nodes)
+    def count(self, kind: PlannedNode) -> int:
+        """Count the nodes of this *kind*."""
+        labels, amounts = kind.labels.items(), kind.amounts
+        in_pool = (node for node, taints in self._nodes if kind.taints is None or taints == sorted(kind.taints))
+        return sum(labels <= node.labels.items() and _has_size(node, amounts) for node in in_pool)
 
-    def add(self, labels: Labels, count: int) -> None:
-        self._nodes += [labels] * count
+    def add(self, kind: PlannedNode, count: int) -> None:
+        node = Node(name="", labels=kind.labels, allocatable=kind.amounts)
+        self._nodes += [(node, sorted(kind.taints or ()))] * count
 
-    def find_shared_labels(self, changes: Sequence[Change]) -> Labels:
-        """Return the zone and the machine type of the nodes that *changes* add, as far as all have the same."""
+    def find_kind(self, changes: Sequence[Change]) -> PlannedNode:
+        """Return the kind of the nodes that *changes* add, as far as all have the same."""
+        cluster, nodes = self._case.cluster, self._list_new_nodes(changes)
+        first, taints = nodes[0], _list_taints(nodes[0])
+        labels = {key: first.labels[key] for key in KIND_LABELS if key in first.labels}
+        labels |= find_pool_labels(first, cluster)
+        # A node shape leaves the pool to the user.
+        has_one_pool = all(node.source != SOURCE and _list_taints(node) == taints for node in nodes)
+        gpus = sorted({name for node in (*cluster.nodes, *nodes) for name in node.allocatable if is_gpu(name)})
+        amounts = {name: first.allocatable.get(name, 0) for name in ("cpu", "memory", *gpus)}
+        shared = [name for name in amounts if all(_has_size(node, {name: amounts[name]}) for node in nodes)]
+        return PlannedNode(
+            {key: value for key, value in labels.items() if all(node.labels.get(key) == value for node in nodes)},
+            taints if has_one_pool else None,
+            {name: _format_resource(name, amounts[name]) for name in shared},
+        )
+
+    def _list_new_nodes(self, changes: Sequence[Change]) -> list[Node]:
         cluster = self._case.cluster
-        nodes = [find_one_node(cluster, name).labels for name in filter(None, map(find_copied_node, changes))]
+        nodes = [find_one_node(cluster, name) for name in filter(None, map(find_copied_node, changes))]
         documents = [*self._case.objects, *nodes_as_documents(cluster.nodes)]
         additions = parse_edits([change for change in changes if change.option == "add_node"])
         for edit in resolve_node_sets(additions, lambda: self._case):
             added = edit.apply(documents)[len(documents) :]
-            nodes += (mapping_at(node.value, "metadata", "labels") for node in added if node.kind == "Node")
-        first = {key: nodes[0][key] for key in KIND_LABELS if key in nodes[0]}
-        return {key: value for key, value in first.items() if all(node.get(key) == value for node in nodes)}
+            nodes += (parse_node(node.value, node.file) for node in added if node.kind == "Node")
+        return nodes
 
 
-def list_node_totals(case: Case, steps: Sequence[Sequence[Change]]) -> Iterator[tuple[int, Labels]]:
-    """Yield for the changes of each of *steps* how many nodes of its kind there are after it, and their labels.
+def _list_taints(node: Node) -> list[str]:
+    """Return the permanent taints that keep pods off *node*, as ``kubectl taint`` takes them."""
+    taints = find_common_taints([node])
+    return sorted(f"{taint.key}={taint.value}".removesuffix("=") + f":{taint.effect}" for taint in taints)
+
+
+def _has_size(node: Node, amounts: Mapping[str, int]) -> bool:
+    """Return True if *node* has about these *amounts*. A node shape may give those of the whole machine."""
+    sizes = node.allocatable, node.capacity or node.allocatable
+    return all(
+        any(abs(size.get(name, 0) - amount) <= SIZE_TOLERANCE * amount for size in sizes)
+        for name, amount in amounts.items()
+    )
+
+
+def _count_units(resource: str) -> int:
+    return 1000 if resource == "cpu" else 1
+
+
+def _format_resource(name: str, amount: int) -> str:
+    if name == "memory":
+        return format_quantity(amount // MIB * MIB, "binary")
+    return format_quantity(Fraction(amount, _count_units(name)))
+
+
+def list_node_totals(case: Case, steps: Sequence[Sequence[Change]]) -> Iterator[tuple[int, PlannedNode]]:
+    """Yield for the changes of each of *steps* how many nodes of its kind there are after it, and that kind.
 
     That is 0 for a step that adds none, or only copies of nodes that gxsim has assumed.
     """
     counter = NodeCounter(case, chain.from_iterable(steps))
     for changes in steps:
-        total: tuple[int, Labels] = 0, {}
+        total = 0, PlannedNode()
         if added := count_new_nodes(changes):
             with suppress(ScenarioError):
-                labels = counter.find_shared_labels(changes)
-                counter.add(labels, added)
-                total = counter.count(labels), labels
+                kind = counter.find_kind(changes)
+                counter.add(kind, added)
+                total = counter.count(kind), kind
         yield total
 
 

@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 from gxsim.analysis.base.change import WITH, Change
 from gxsim.analysis.base.runs.runner import SimulationStart
 from gxsim.analysis.fixes.edits.edits import parse_edits
-from gxsim.analysis.fixes.edits.node_totals import NodeCounter, count_new_nodes, drop_new_nodes
+from gxsim.analysis.fixes.edits.node_totals import NodeCounter, PlannedNode, count_new_nodes, drop_new_nodes
 from gxsim.analysis.fixes.edits.plans import OrderedStep, list_steps_in_order
 from gxsim.analysis.fixes.remediation.changes import list_changes
 from gxsim.analysis.fixes.remediation.control_plane import ControlPlaneLayout
@@ -52,9 +52,10 @@ def find_progress(file: PlanFile, case: Case, variables: Mapping[str, str] | Non
     for fields, step in planned:
         changes = step.changes
         if fields.total_nodes:
-            surplus = counter.count(fields.node_labels) + count_new_nodes(changes) - fields.total_nodes
+            kind = PlannedNode(fields.node_labels, fields.node_taints, fields.node_resources)
+            surplus = counter.count(kind) + count_new_nodes(changes) - fields.total_nodes
             changes = drop_new_nodes(changes, surplus)
-            counter.add(fields.node_labels, count_new_nodes(changes))
+            counter.add(kind, count_new_nodes(changes))
         is_finished = step in finished
         changes = tuple(change for change in changes if not (is_finished and change.option == "apply"))
         changes = tuple(change for change in changes if not inspector.is_obsolete(change, is_named=bool(step.name)))

@@ -129,7 +129,7 @@ def test_a_step_records_the_total_of_its_kind_without_the_nodes_that_the_plan_re
     fixes = [tried(node("a1"), node("a1")), tried(node("a2")), tried(node("b1")), tried(Change("remove_node", "a2"))]
     steps = yaml.safe_load(plan_file(join_steps(fixes), two_zones())["plan.yaml"])["spec"]["steps"]
     totals = [(step["totalNodes"], *step["nodeLabels"].values()) for step in steps[:3]]
-    assert totals == [(3, "a"), (4, "a"), (2, "b")]
+    assert totals == [(3, "a"), (1, "a"), (2, "b")]
 
 
 def test_the_runbook_names_the_files_of_each_step_and_the_folder_loses_them_with_the_plan(tmp_path):

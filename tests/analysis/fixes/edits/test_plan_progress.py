@@ -9,6 +9,8 @@ from typer.testing import CliRunner
 
 import gxsim
 from gxsim.analysis.base.change import WITH, Change
+from gxsim.analysis.fixes.advice.plan_steps import NamedStep
+from gxsim.analysis.fixes.advice.whole_plan import WholePlan
 from gxsim.analysis.fixes.edits import edits
 from gxsim.analysis.fixes.edits.edits import CHANGE_ORDER
 from gxsim.analysis.fixes.edits.plans import OrderedStep, list_rounds
@@ -17,6 +19,7 @@ from gxsim.analysis.inputs.edit import Edit
 from gxsim.cli import app
 from gxsim.model.spec.plan import PlanChange
 from gxsim.report.common.changed import describe_changes
+from gxsim.report.common.plan_file import plan_file
 from tests.support import builders as k8s
 from tests.support.cases import remedy_clusters as clusters
 
@@ -167,6 +170,53 @@ def test_a_step_is_not_done_if_another_option_undoes_it():
 def test_a_step_adds_only_the_nodes_that_its_total_lacks(changes, total, added):
     plan = replay(SHOP, step("nodes", *changes, totalNodes=total, nodeLabels=IN_ZONE_A)).changes[0].plan
     assert (plan.after.nodes - plan.before.nodes, plan.done) == (added, not added)
+
+
+def server(name, cpu="16", memory="64Gi", gpus=0, labels=frozendict(), **fields):
+    labels = {"node.kubernetes.io/instance-type": "rke2", **labels}
+    node = k8s.node(name, zone="a", cpu=cpu, memory=memory, labels=labels, **fields)
+    node["status"]["allocatable"] |= {"nvidia.com/gpu": str(gpus)} if gpus else {}
+    return node
+
+
+FOR_DATABASES = [{"key": "db", "effect": "NoSchedule"}]
+SERVERS = [server("small"), server("large", "48"), server("gpu", gpus=2), server("db", taints=FOR_DATABASES)]
+
+
+@pytest.mark.parametrize(("option", "prefix"), [(WITH, "node="), ("add_node", "like=")])
+@pytest.mark.parametrize(
+    ("bought", "done"),
+    [
+        (server("new"), ["small"]),
+        (server("new", "15900m", "62Gi"), ["small"]),
+        (server("new", "48"), ["large"]),
+        (server("new", gpus=2), ["gpu"]),
+        (server("new", taints=FOR_DATABASES), ["db"]),
+        (server("new", memory="32Gi"), []),
+        (server("new", gpus=1), []),
+    ],
+)
+def test_a_node_counts_only_for_the_step_with_its_pool_and_size(option, prefix, bought, done):
+    names = [node["metadata"]["name"] for node in SERVERS]
+    steps = tuple(NamedStep(name=name, text="", changes=(Change(option, prefix + name),)) for name in names)
+    written = yaml.safe_load(plan_file(WholePlan(steps), gxsim.load(SERVERS))["plan.yaml"])["spec"]["steps"]
+    plan = replay([*SERVERS, bought], *written).changes[0].plan
+    assert (list(plan.done_names), plan.after.nodes - plan.before.nodes) == (done, len(names) - len(done))
+
+
+@pytest.mark.parametrize("key", ["eks.amazonaws.com/nodegroup", "selected-by-pods"])
+@pytest.mark.parametrize(("pool", "done"), [("fast", 1), ("slow", 0)])
+def test_a_node_needs_the_labels_of_the_planned_pool(key, pool, done):
+    objects = [server(name, labels={key: name}) for name in ("fast", "slow")]
+    objects.append(k8s.deployment("shop/web", pod_spec={"nodeSelector": {"selected-by-pods": "fast"}}))
+    steps = (NamedStep(name="nodes", text="", changes=(Change(WITH, "node=fast"),)),)
+    written = yaml.safe_load(plan_file(WholePlan(steps), gxsim.load(objects))["plan.yaml"])["spec"]["steps"]
+    assert replay([*objects, server("new", labels={key: pool})], *written).changes[0].plan.done == done
+
+
+def test_the_resources_of_a_step_must_be_quantities():
+    with pytest.raises(gxsim.ScenarioError, match="nodeResources: cpu"):
+        replay(SHOP, step("nodes", "with node=a1", totalNodes=2, nodeResources={"cpu": "many"}))
 
 
 OLD, NEW = k8s.deployment("shop/db"), k8s.deployment("shop/db-ha", 3)
