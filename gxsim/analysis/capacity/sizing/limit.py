@@ -102,7 +102,8 @@ class LimitFinder(NamedTuple):
     def for_shortage(self, shortage: PendingPods) -> SizeLimit | None:
         """Find the cause of *shortage*.
 
-        A scheduling rule takes precedence over a resource, as larger nodes would not fix it.
+        A scheduling rule takes precedence over a resource, as larger nodes would not fix it. A node without GPUs is no
+        candidate for a pod that requests one, so it does not matter that the rules allow that node.
         """
         state = shortage.state
         is_surviving = surviving_nodes(state)
@@ -112,9 +113,10 @@ class LimitFinder(NamedTuple):
         rules = tuple(name for name in enabled_filters(self.profile) if name != NodeResourcesFit.name)
         without_resources = Framework(state, replace(self.profile, filters=rules))
         for pod in pods:
-            if not (without_resources.feasible(pod) & is_surviving).any():
+            candidates = _find_equipped_nodes(state, pod, is_surviving)
+            if not (without_resources.feasible(pod) & candidates).any():
                 setting = propose_settings(state, self.profile, shortage.pods, shortage.nodes)
-                limit = _rule_limit(without_resources, pod, is_surviving)
+                limit = _rule_limit(without_resources, pod, candidates)
                 return limit and limit._replace(setting=setting)
         diagnosis = Framework(state, self.profile).explain(pods[0]).diagnosis
         allowed_nodes = np.flatnonzero(without_resources.feasible(pods[0]) & is_surviving).tolist()
@@ -153,13 +155,19 @@ def requested_shares(state: ClusterState, nodes: NDArray[np.bool_]) -> NDArray[n
     return np.asarray(state.requested[nodes].sum(axis=0) / np.maximum(state.allocatable[nodes].sum(axis=0), 1))
 
 
-def _rule_limit(framework: Framework, pod: int, is_surviving: NDArray[np.bool_]) -> SizeLimit | None:
-    """Build the limit from the most common reason why the surviving nodes reject *pod*.
+def _find_equipped_nodes(state: ClusterState, pod: int, nodes: NDArray[np.bool_]) -> NDArray[np.bool_]:
+    """Return a mask of those *nodes* that offer every resource of *pod*, such as a GPU, or all of them if none does."""
+    equipped = nodes & (state.allocatable[:, state.requests_of(pod) > 0] > 0).all(axis=1)
+    return equipped if equipped.any() else nodes
+
+
+def _rule_limit(framework: Framework, pod: int, candidates: NDArray[np.bool_]) -> SizeLimit | None:
+    """Build the limit from the most common reason why the nodes in the mask *candidates* reject *pod*.
 
     Reasons from nodes that are intended for the pod take precedence.
     """
     diagnosis = framework.explain(pod).diagnosis
-    rejections = Counter(filter(None, map(diagnosis.rejection_for, np.flatnonzero(is_surviving).tolist())))
+    rejections = Counter(filter(None, map(diagnosis.rejection_for, np.flatnonzero(candidates).tolist())))
     if not rejections:
         return None
     selecting = (*NODE_SELECTION_FILTERS, "NodeUnschedulable")
