@@ -31,7 +31,7 @@ from gxsim.analysis.fixes.edits.replica_growth import (
 )
 from gxsim.analysis.fixes.edits.stand_ins import build_stand_in, name_stand_in
 from gxsim.errors import Argument, ScenarioError
-from gxsim.kube.apiserver.pod_requests import Quantities
+from gxsim.kube.apiserver.pod_requests import Quantities, is_extended
 from gxsim.kube.controllers.admission.admission import Admission
 from gxsim.kube.controllers.admission.pod_control import NewPod
 from gxsim.kube.controllers.workloads.missing_pods import next_pod
@@ -171,11 +171,18 @@ class DemandGrowth:
 
     def list_partial_pods(self, copies: Floats) -> Iterator[NewPod]:
         """Yield a stand-in for each fraction in *copies*, smallest first."""
+        devices = self._share_devices(copies)
         for index in self._sort_by_size(np.flatnonzero(copies % 1).tolist()):
             group = self.groups[index]
             name = f"{self.state.owners[group.stand_in_owner].name}-part"
-            template = build_stand_in(group.template, name, copies[index] % 1).template
+            template = build_stand_in(group.template, name, copies[index] % 1, devices.get(index)).template
             yield NewPod(owner=group.stand_in_owner, name=name, template=template)
+
+    def count_devices(self, copies: Floats, resource: str) -> int:
+        """Count the devices of the kind *resource* that the groups request together with their *copies*."""
+        pods = np.array([group.count for group in self.groups]) + copies.astype(int)
+        whole = int(pods @ [group.template.requests.get(resource, 0) for group in self.groups])
+        return whole + sum(devices.get(resource, 0) for devices in self._share_devices(copies).values())
 
     def count_replicas(self, copies: Floats) -> Counter[Key]:
         """Count the replicas that *copies* add to each workload."""
@@ -221,6 +228,22 @@ class DemandGrowth:
         subject = f"{lacking} of {pods} pods grow without taking CPU or memory"
         reason = "they have no requests"
         return [Note(category=ASSUMED, subject=subject, reason=reason, first=True)]
+
+    def _share_devices(self, copies: Floats) -> dict[int, dict[str, int]]:
+        """Return the devices, such as GPUs, of the partial stand-in of each group.
+
+        A device cannot be split. Only the sum of a cohort is rounded up, or any growth would add one per workload.
+        """
+        devices = defaultdict[int, dict[str, int]](dict)
+        for cohort in self._cohorts:
+            totals = defaultdict[str, float](float)
+            for index in cohort.large:
+                for resource, amount in self.groups[index].template.requests.items():
+                    if is_extended(resource):
+                        before = totals[resource]
+                        totals[resource] = round(before + amount * (copies[index] % 1), DIGITS)
+                        devices[index][resource] = math.ceil(totals[resource]) - math.ceil(before)
+        return devices
 
     def _sort_by_size(self, indexes: list[int]) -> list[int]:
         """Sort groups so that large pods come last. In gradual growth too, they must fit among the others."""

@@ -34,9 +34,15 @@ def find_original(key: str) -> str:
     return key.partition("/")[2].rpartition(".")[0].replace(".", "/", 1)  # A namespace has no dots.
 
 
-def build_stand_in(original: PodTemplate, name: str, share: float = 1.0) -> Workload:
-    """Build a ReplicaSet without replicas whose pods each stand in for a *share* of a pod of *original*."""
-    requests, limits = _scale(original.requests, share), _scale(original.limits, share)
+def build_stand_in(
+    original: PodTemplate, name: str, share: float = 1.0, devices: Mapping[str, int] | None = None
+) -> Workload:
+    """Build a ReplicaSet without replicas whose pods each stand in for a *share* of a pod of *original*.
+
+    *devices* replace its share of those resources.
+    """
+    requests = _scale(original.requests, share) | dict(devices or {})
+    limits = _scale(original.limits, share) | dict(devices or {})
     cpu_milli, memory_bytes = original.scored_requests
     template = PodTemplate(
         namespace=STAND_IN_NAMESPACE,

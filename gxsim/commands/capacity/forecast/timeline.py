@@ -141,6 +141,11 @@ class DemandTimeline:
         highest = max(math.prod(peak.factor for peak in peaks if peak.covers(month, day)) for day in days)
         return round(factor * highest, 6)
 
+    def has_growth(self, scopes: Sequence[str]) -> bool:
+        """Return True if a rate or a peak raises the pods that *scopes* cover, the narrowest last."""
+        percents = [rate.percent for name in scopes for rate in self.rates if rate.name == name]
+        return any(percents[-1:]) or any(peak.name in scopes for peak in self.peaks)
+
     def measure_demand(self, month: int) -> float:
         """Return the demand of all scopes in *month* as a multiple of today's, in the resource that has grown most."""
         ratios = []

@@ -16,7 +16,8 @@ from numpy.typing import NDArray
 
 from gxsim.analysis.capacity.load_relief import is_tied_to_node
 from gxsim.analysis.fixes.edits.demand_growth import group_growing_pods
-from gxsim.analysis.fixes.edits.load import LoadScope, resolve_load_scope
+from gxsim.analysis.fixes.edits.load import resolve_load_scope
+from gxsim.commands.capacity.forecast.timeline import DemandTimeline
 from gxsim.errors import Argument
 from gxsim.kube.demand.workloads import get_demand
 from gxsim.kube.scheduler import place
@@ -41,6 +42,12 @@ class UsageExcess(NamedTuple):
     used: int
 
 
+class _PodsOfScope(NamedTuple):
+    pool: str
+    is_growing: bool
+    workloads: PodsByWorkload
+
+
 class _PeakUsage(NamedTuple):
     """The peak of each workload's pods, and the ``total`` of all at one time, which may be less than their sum."""
 
@@ -49,26 +56,29 @@ class _PeakUsage(NamedTuple):
 
 
 def raise_requests_to_usage(
-    state: ClusterState, case: Case, names: Sequence[str]
+    state: ClusterState, case: Case, timeline: DemandTimeline
 ) -> tuple[ClusterState, list[UsageExcess]]:
     """Return *state* with requests that add up to at least the usage, and where they had to be raised.
 
-    *names* are the scopes of ``--growth``. Their pods grow at different rates, so they are summed separately. Only the
-    scheduler sees the new requests. Quotas and HPAs read those of the containers, which stay as they are.
+    The scopes of *timeline* grow at different rates, so their pods are summed separately. Pods that do not grow may use
+    what the others leave idle, because that never shrinks. Only the scheduler sees the new requests. Quotas and HPAs
+    read those of the containers, which stay as they are.
     """
     if not (case.model.usage or state.cluster.measured.table):
         return state, []
-    scopes = [resolve_load_scope(name, state.cluster, Argument("growth", name)) for name in names]
     meter, added = _UsageMeter(state, case), defaultdict[int, dict[str, int]](dict)
     excesses: dict[tuple[str, str], UsageExcess] = {}
-    for pool, workloads in _group_pods(state, scopes):
+    idle = Counter[tuple[str, str]]()  # by pool and resource
+    for pool, is_growing, workloads in _group_pods(state, timeline):
         for resource, usage in (("cpu", meter.measure_cpu(workloads)), ("memory", meter.measure_memory(workloads))):
             column = COLUMNS[resource]
             requests = {key: int(state.requests_of(workloads[key])[:, column].sum()) for key in usage.by_workload}
             requested, used = sum(requests.values()), round(usage.total)
-            if used <= requested:
+            lacking = used - requested - (0 if is_growing else idle[pool, resource])
+            idle[pool, resource] += max(requested - used, 0)
+            if lacking <= 0:
                 continue
-            for key, amount in _divide_excess(used - requested, usage.by_workload, requests).items():
+            for key, amount in _divide_excess(lacking, usage.by_workload, requests).items():
                 for pod in workloads[key]:
                     added[pod][resource] = math.floor(amount / len(workloads[key]))
             before = excesses.get((pool, resource), UsageExcess(pool, resource, 0, 0))
@@ -86,21 +96,27 @@ def _divide_excess(excess: int, peaks: Mapping[str, float], requests: Mapping[st
     return {key: excess * difference / total for key, difference in differences.items()}
 
 
-def _group_pods(state: ClusterState, scopes: Sequence[LoadScope]) -> list[tuple[str, PodsByWorkload]]:
-    """Group the pods by pool and by the *scopes* in which they grow. Pending pods count only if they grow."""
+def _group_pods(state: ClusterState, timeline: DemandTimeline) -> list[_PodsOfScope]:
+    """Group the pods by pool and by the scopes in which they grow, and put those that do not grow last.
+
+    Pending pods count only if a scope covers them.
+    """
+    scopes = {name: resolve_load_scope(name, state.cluster, Argument("growth", name)) for name in timeline.names}
     pool_of_node = {row: pool.name for pool in find_pools(state) for row in pool.nodes}
     pools = {pod: pool_of_node[int(state.pod_node[pod])] for pod in state.bound_pods().tolist()}
-    covering = defaultdict[int, list[int]](list)
-    for position, scope in enumerate(scopes):
-        for pool, pods in group_growing_pods(state, [scope]):
+    covering = defaultdict[int, list[str]](list)
+    for name in sorted(scopes, key=lambda name: (scopes[name].workload, scopes[name].namespace)):
+        for pool, pods in group_growing_pods(state, [scopes[name]]):
             for pod in pods:
                 pools[pod] = pool
-                covering[pod].append(position)
-    groups = defaultdict[tuple[str, tuple[int, ...]], dict[str, list[int]]](dict)
+                covering[pod].append(name)
+    groups = defaultdict[tuple[str, tuple[str, ...]], dict[str, list[int]]](dict)
     for pod, pool in pools.items():
         if not state.details.pod_static[pod]:  # Only its kubelet can create it again.
-            groups[pool, tuple(covering[pod])].setdefault(pod_workload_key(state, pod), []).append(pod)
-    return [(pool, workloads) for (pool, _), workloads in groups.items()]
+            names = tuple(covering[pod]) if timeline.has_growth(covering[pod]) else ()
+            groups[pool, names].setdefault(pod_workload_key(state, pod), []).append(pod)
+    grouped = (_PodsOfScope(pool, bool(names), workloads) for (pool, names), workloads in groups.items())
+    return sorted(grouped, key=lambda group: not group.is_growing)
 
 
 class _UsageMeter:

@@ -4,6 +4,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cache, partial
+from typing import NamedTuple
 
 import numpy as np
 
@@ -26,6 +27,15 @@ from gxsim.model.k8s.names import namespace_in
 # Up to this many, all new pods are placed afresh after each change, exactly as ``size`` places them. Any more keep the
 # nodes that they get.
 MAX_FLOATING_PODS = 500
+
+
+class DeviceDemand(NamedTuple):
+    """In ``month``, the rates call for an ``exact`` amount of ``resource``, and the plan counts ``whole`` devices."""
+
+    month: int
+    resource: str
+    exact: float
+    whole: int
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -63,6 +73,15 @@ class GrowingWorkloads:
             return timeline.factor(month, scopes, since, with_peaks=with_peaks)
 
         return self.growth.count_copies_by(factor_of)
+
+    def measure_devices(self, timeline: DemandTimeline, month: int, resource: str) -> DeviceDemand:
+        """Return the demand of the growing pods for the device *resource* in *month*."""
+        exact = 0.0
+        for group in self.growth.groups:
+            factor = timeline.factor(month, self.scopes[group.workload], self.starts[group.workload])
+            exact += factor * group.count * group.template.requests.get(resource, 0)
+        whole = self.growth.count_devices(self.count_copies(timeline, month), resource)
+        return DeviceDemand(month, resource, round(exact, 2), whole)
 
 
 def prepare_workloads(

@@ -37,14 +37,16 @@ def plan_headline(plan: CapacityPlan) -> str:
     """
     budget, horizon = plan.budget, Calendar.of(plan).by(plan.months)
     total = f"you need no new node {horizon}"
+    later = sum(step.nodes for step in budget.orders if step.month > plan.months)  # ordered early for their lead time
     if budget.orders:
-        total = f"the whole plan needs {counted(budget.nodes, 'new node')} {horizon}"
+        total = f"the whole plan {'orders' if later else 'needs'} {counted(budget.nodes, 'new node')} {horizon}"
         total += "" if budget.purchase_cost is None else f" for {format_purchases(plan)}"
         total += f", besides {plan.autoscaled_nodes} from autoscalers" if plan.autoscaled_nodes else ""
     elif plan.autoscaled_nodes:
         total = f"autoscalers add all nodes that you need {horizon}"
     actions = [step for step in plan.actions if step.follows_rate]
-    first, *others = filter(None, [_describe_first_action(plan, actions), total, describe_bill(plan)])
+    needed_later = f"you need {later} of them only after that" if later else ""
+    first, *others = filter(None, [_describe_first_action(plan, actions), total, needed_later, describe_bill(plan)])
     return join_sentences([f"{describe_growth(plan.timeline)}, {first}.", *map(as_sentence, others)])
 
 

@@ -153,6 +153,9 @@ def _report_growth(growth: PodGrowthForecast, fixes: Sequence[Fix]) -> Section:
     if binding := growth.binding_excesses:  # Low requests only hide that nodes are due.
         blocks.append(DatedBlock(max((dated.days for dated in blocks), default=0), _excess_block(binding, fixes)))
     assumed: list[str] = [Detail(_describe_excess(excess)) for excess in growth.usage_excesses if excess not in binding]
+    if devices := growth.rounded_devices:
+        needed = f"{devices.exact:g} {devices.resource} {Calendar.of(plan).at(devices.month)}"
+        assumed.append(Essential(f"The demand for {needed} is rounded up to {devices.whole} devices."))
     if spare := growth.redundancy_saving:
         halves_plan = 2 * spare.nodes <= spare.planned
         assumed.append((Sentence if halves_plan else Detail)(describe_redundancy_saving(spare)))
@@ -162,8 +165,11 @@ def _report_growth(growth: PodGrowthForecast, fixes: Sequence[Fix]) -> Section:
     more = []
     if growth.has_usage and (plan.rate.percent or plan.timeline.peaks):
         more.append(Essential("For more traffic on today's workloads, use ", Option("--load"), " instead."))
+    shortage = growth.shortages[NOW]
+    pools = list(dict.fromkeys(lack.pool for lack in shortage.lacks if lack.pool))
+    problem = f"capacity in pool {listed(pools)} runs out" if pools else "capacity runs out"
     foot = Foot(
-        findings=list(_describe_without_plan(plan, "capacity runs out", growth.shortages[NOW].month)),
+        findings=list(_describe_without_plan(plan, problem, shortage.month)),
         assumed=assumed,
         not_checked=[text for text in caveats if text not in leading],
         more=more,

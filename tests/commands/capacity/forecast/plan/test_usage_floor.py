@@ -55,6 +55,13 @@ def test_idle_requests_that_do_not_grow_hide_no_usage_that_does(tmp_path):
     assert result.pod_growth.usage_excesses == (UsageExcess("workers", "memory", 8 * GI, 12 * GI),)
 
 
+@pytest.mark.slow_variations
+@pytest.mark.parametrize(("idle_usage", "total_gi"), [("100Mi", 16), ("0.75Gi", 18)])
+def test_pods_that_do_not_grow_may_use_what_the_others_leave_idle(tmp_path, idle_usage, total_gi):
+    result = forecast(tmp_path, ["50m,1.5Gi", f"50m,{idle_usage}"], growth=["shop=0", "1%/month"])
+    assert result.plan.pool_months[0].requested_memory_bytes == total_gi * GI
+
+
 @pytest.mark.slow
 def test_quotas_still_count_requests(tmp_path):
     quota = b.resource("ResourceQuota", "shop/memory", spec={"hard": {"requests.memory": "14Gi"}})

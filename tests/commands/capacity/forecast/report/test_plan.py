@@ -5,6 +5,7 @@ from datetime import date
 import pytest
 
 import gxsim
+from gxsim.commands.capacity.forecast.report.budget import plan_headline
 from gxsim.commands.capacity.forecast.wording.times import Calendar
 from gxsim.commands.report.capacity_page import capacity_files
 from gxsim.commands.report.render import render
@@ -36,6 +37,18 @@ def column(result, title):
 )
 def test_dates_count_from_the_input_if_it_has_a_time(objects, dates):
     assert column(forecast(*objects), "When") == dates
+
+
+@pytest.mark.slow_variations
+@pytest.mark.parametrize(
+    ("months", "text"),
+    [
+        (6, "orders 2 new nodes by the end of November 2024. You need 1 of them only after that."),
+        (5, "needs 1 new node by the end of October 2024."),
+    ],
+)
+def test_the_headline_tells_orders_from_needs(months, text):
+    assert plan_headline(forecast(STAMP, months=months, lead_time="10w").plan).endswith(text)
 
 
 @pytest.mark.slow
