@@ -62,7 +62,8 @@ class MeasuredFinding(NamedTuple):
 class TreatedRisk(NamedTuple):
     """A risk that a fix is for: the *harm* to an *object*. It *is_zonal* if only the failure of a zone sets it off.
 
-    *obstacle* says why no routine change ends it, if that is known.
+    *obstacle* says why no routine change ends it, if that is known. If the harm begins in another object, such as a
+    storage daemon, *origin* is the key of that, and *failed* has the nodes whose failure sets it off.
     """
 
     object: ObjectRef
@@ -70,6 +71,8 @@ class TreatedRisk(NamedTuple):
     is_zonal: bool = False
     misses_target: bool = False
     obstacle: str = ""
+    origin: str = ""
+    failed: tuple[str, ...] = ()
 
 
 class TrialTerms(NamedTuple):
@@ -272,7 +275,14 @@ def list_finding_fixes(table: Table[FixRow]) -> list[Fix]:
 def list_measured_objects(fix: Fix) -> list[str]:
     """Return the keys of the objects for which the trial of *fix* has shown a gain."""
     selections = (dict(finding.measure.where) for finding in fix.findings)
-    return list(dict.fromkeys(where["object"] for where in selections if where.get("object")))
+    return list(
+        dict.fromkeys(name_victim(where["object"], fix.concerns) for where in selections if where.get("object"))
+    )
+
+
+def name_victim(key: str, concerns: Iterable[TreatedRisk]) -> str:
+    """Return the name by which the user knows the one of *concerns* that is measured on the object *key*."""
+    return next((str(concern.object) for concern in concerns if concern.origin == key), key)
 
 
 def select_fixes(fixes: Iterable[Fix], keys: Collection[str]) -> tuple[Fix, ...]:

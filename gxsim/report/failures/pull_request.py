@@ -105,7 +105,8 @@ def _write_patch_sections(
 ) -> Iterator[str]:
     if settings := plan.settings:
         yield from ["### Settings of operators and charts", _list_items(map(summarise_setting, settings))]
-        yield from _quote_risks({victim for setting in settings for victim in setting.victims}, risks)
+        treated = {str(risk.object) for setting in settings for risk in setting.fix.concerns}  # not all are measured
+        yield from _quote_risks(treated.union(*(setting.victims for setting in settings)), risks)
     unplanned = dict(edits)
     for owner in split_by_owner(plan):
         paired = [(unplanned.pop(_identify(step)), step) for step in owner.plan.steps if _identify(step) in unplanned]

@@ -253,7 +253,8 @@ class FailureTrials:
                 measured[measure] = inf  # a failure adds no outage to one that the fix itself has caused
             else:
                 failures = _choose_failures(sweep, watch, runs[sweep])
-                if measure in leading or len(runs[sweep].union(failures)) <= MAX_RUNS:
+                is_free = watch.pod_order is None and runs[sweep].issuperset(failures)
+                if measure in leading or is_free or len(runs[sweep].union(failures)) <= MAX_RUNS:
                     ordered = sweep if watch.pod_order is None else in_order(watch.pod_order)
                     runs.setdefault(ordered, set()).update(failures)
                     repeated.append((measure, watch, ordered, failures))

@@ -8,7 +8,7 @@ from math import inf
 from msgspec import Struct, field
 
 from gxsim.analysis.base.change import Change
-from gxsim.analysis.base.fix_table import Effort, Fix, Label, Measure, MeasuredFinding
+from gxsim.analysis.base.fix_table import Effort, Fix, Label, Measure, MeasuredFinding, name_victim
 from gxsim.analysis.base.step_names import list_setting_changes
 from gxsim.analysis.fit.placement.admission_denials import describe_quota_limits
 from gxsim.analysis.fit.placement.required_quotas import RequiredQuotas
@@ -125,7 +125,7 @@ def describe_gains(
         is_alike = measure.name == first.measure.name and bool(measure.column)
         outcome = describe(first.before or 0.0, after or 0.0) if is_alike else gain
         if is_alike and measure.where and measure.where[:1] != first.measure.where[:1]:
-            gain = f"for {measure.where[0][1]}, {gain}"
+            gain = f"for {name_victim(measure.where[0][1], finding.concerns)}, {gain}"
         gains.setdefault(outcome, gain)
     return "; ".join(gains.values())
 

@@ -31,6 +31,8 @@ from gxsim.util.output_record import STEPS
 from gxsim.util.sentences import join_sentences
 from gxsim.util.units import Quantity, listed, read_quantity
 
+MAX_NAMES = 10  # of the workloads that a step helps
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NamedStep:
@@ -265,5 +267,7 @@ def _describe_fix(fix: Fix) -> str:
 def _describe_gain(fix: Fix) -> str:
     if not fix.gain:
         return ""
-    helped = list_measured_objects(fix)
-    return f"{fix.gain} ({listed(helped, 3)})." if helped else f"{fix.gain}."
+    # The failure of its own node is another risk to the client of a storage system, which this fix leaves.
+    triggers = {str(risk.object): f" if {listed(risk.failed, 3, 'or')} fails" for risk in fix.concerns if risk.failed}
+    helped = [name + triggers.get(name, "") for name in list_measured_objects(fix)]
+    return f"{fix.gain} ({listed(helped, MAX_NAMES)})." if helped else f"{fix.gain}."

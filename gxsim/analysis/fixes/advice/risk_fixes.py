@@ -180,12 +180,18 @@ class RiskFixes:
     def _describe_concern(self, risk: RiskRecord) -> TreatedRisk:
         proposals = self.adviser.propose(self._get_trouble(risk))
         objections = dict.fromkeys(*step.objections for proposal in proposals for step in proposal.steps)
+        is_indirect = risk.origin is not None and risk.cause is not None and risk.origin.object != risk.cause.object
+        origin = risk.origin if is_indirect else None
         return TreatedRisk(
             risk.subject,
             risk.origin.harm if risk.origin else "",
             is_zonal=risk.origin is not None and risk.origin.failure is Disruption.ZONE,
             misses_target=risk.worst is not None and risk.worst.fails,
             obstacle="; ".join(map(str, objections)),
+            origin=str(origin.object) if origin else "",
+            failed=origin.failed
+            if origin and origin.failure is Disruption.NODE and not self.assessment.is_asked
+            else (),
         )
 
     def _get_trouble(self, risk: RiskRecord) -> Trouble:

@@ -18,7 +18,7 @@ from operator import or_
 from typing import NamedTuple
 
 from gxsim.analysis.base.change import Change
-from gxsim.analysis.base.fix_table import Fix, Label, MeasuredFinding
+from gxsim.analysis.base.fix_table import Fix, Label, MeasuredFinding, name_victim
 from gxsim.analysis.base.runs.work_budget import WorkBudget
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.failures.targets.root_causes import ROOT_CAUSES
@@ -306,7 +306,8 @@ class _Search:
             if values and values[0].measure == finding.measures[0] and _has_gain(values[0]):
                 attempt.measured[finding] = list(filter(_has_gain, values))
                 unhelped = (value for value in values if not (_has_gain(value) or None in value))
-                attempt.not_helped += (value.measure.where[0][1] for value in unhelped if value.measure.where)
+                keys = (value.measure.where[0][1] for value in unhelped if value.measure.where)
+                attempt.not_helped += (name_victim(key, finding.concerns) for key in keys)
             elif finding is attempt.findings[0]:
                 return _explain_no_gain(values)
         return None

@@ -5,9 +5,11 @@ import math
 import pytest
 
 import gxsim
-from gxsim.analysis.base.fix_table import Label, Measure, list_fixes
+from gxsim.analysis.base.fix_table import Label, Measure, list_fixes, list_measured_objects
+from gxsim.analysis.fixes.advice import failure_trials
 from gxsim.analysis.fixes.advice.candidate import is_gain
 from gxsim.analysis.fixes.advice.failure_trials import _is_unready
+from gxsim.analysis.fixes.advice.whole_plan import join_steps, list_steps
 from gxsim.analysis.fixes.remediation.fixes import Shorthand
 from gxsim.analysis.fixes.remediation.proposal import Proposal
 from gxsim.analysis.fixes.remediation.remedy import Remedy
@@ -15,7 +17,7 @@ from gxsim.commands.report.render import render
 from gxsim.loader.scenario.targets import ObjectTarget
 from tests.support import builders as k8s
 from tests.support.answers import fix_of
-from tests.support.cases.remedy_clusters import DISKS, cnpg, load, store
+from tests.support.cases.remedy_clusters import DELETE_BOTH, DISKS, cnpg, load, longhorn_client, store
 from tests.support.paths import ROOT
 
 REPLICA = Shorthand(Remedy.REPLICA, ObjectTarget(kind="Deployment", name="web", namespace="shop"))
@@ -133,3 +135,20 @@ def test_dns_checks_claim_no_less_downtime_than_the_caches_of_users_cause():
     fixes = list_fixes(gxsim.survive("gx", score=False, brief=True).fixes)
     [dns] = (fix for fix in fixes if fix.label is Label.FIX and "dns-checks" in fix.changes[0].value)
     assert [finding.after for finding in dns.findings] == pytest.approx([300] * 3, abs=30)
+
+
+def test_a_step_for_a_volume_names_its_workload_and_the_node_that_it_guards_against():
+    result = gxsim.survive(load(*longhorn_client(DELETE_BOTH, "c")), score=False, advise=True)
+    steps = join_steps(list_steps(list_fixes(result.fixes))).steps
+    [gain] = [step.gain for step in steps if "volume-replicas" in step.changes[0].value]
+    assert gain.endswith("(shop/web if c fails).")
+
+
+def test_a_trial_measures_all_workloads_whose_node_it_fails_anyway(monkeypatch):
+    monkeypatch.setattr(failure_trials, "MAX_RUNS", 0)
+    nodes = k8s.snapshot(k8s.node("a", cpu="2"), k8s.node("b", cpu="4"), k8s.node("c", cpu="6"))
+    objects = [*nodes]
+    for key, node in {"shop/api": "a", "shop/web": "a"}.items():
+        objects += [*k8s.running(k8s.deployment(key), [node]), k8s.service(key)]
+    fix = list_fixes(gxsim.survive(objects, score=False, advise=True).fixes)[0]
+    assert list_measured_objects(fix) == ["shop/api", "shop/web"]
