@@ -29,8 +29,10 @@ def write_runbook(plan: WholePlan, patch_files: Mapping[str, Sequence[str]] = fr
 
 
 def _list_facts(step: NamedStep, files: Sequence[str]) -> Iterator[str]:
-    if step.needs:
-        yield f"- **Needs:** {', '.join(step.needs)}"
+    if needs := [name for name in step.needs if name not in step.shared_needs]:
+        yield f"- **Needs:** {', '.join(needs)}"
+    if step.shared_needs:
+        yield f"- **Needs, together with the other steps:** {', '.join(step.shared_needs)}"
     if files:
         yield f"- **Files:** {', '.join(f'`{name}`' for name in files)}"
     else:

@@ -42,6 +42,8 @@ class NamedStep:
     ----------
     name, needs
         Its name, and those of the steps that come first.
+    shared_needs
+        Those of its needs that only the trial of all steps together has shown.
     text, gain, assumes
         What to do, what the trial of its fix has measured once it is done, and what must be true for it to work.
     changes, stage
@@ -58,6 +60,7 @@ class NamedStep:
 
     name: str
     needs: tuple[str, ...] = ()
+    shared_needs: tuple[str, ...] = ()
     text: str
     gain: str = ""
     effort: Effort = Effort.SETTING
@@ -139,7 +142,21 @@ class _StepBuilder:
             phase = self.find_phase(step.fixes[0])
             return _Phase.SETTINGS if phase is _Phase.MIGRATIONS and step.effort is Effort.SETTING else phase
 
-        return tuple(sorted(self._steps.values(), key=find_step_phase))
+        return tuple(sorted(map(self._explain_needs, self._steps.values()), key=find_step_phase))
+
+    def _explain_needs(self, step: NamedStep) -> NamedStep:
+        """Mark the needs that *step* has only together with others. If it adds nodes, say for which steps."""
+        fix = step.fixes[0]
+        shared = set(self._extra.get(fix, ())).difference(map(name_supply, fix.changes))
+        if shared and sum(not shared.isdisjoint(names) for names in self._extra.values()) > 1:
+            step = replace(step, shared_needs=tuple(name for name in step.needs if name in shared))
+        users = [other.name for other in self._steps.values() if step.name in other.needs]
+        if step.gain or not (users and find_copied_node(step.changes[0])):
+            return step
+        purpose = f"Step {users[0]} needs this capacity."
+        if users[1:]:
+            purpose = f"{len(users)} steps need this capacity together, and one of them alone may fit without it."
+        return replace(step, text=f"{step.text} {purpose}")
 
     def find_phase(self, fix: Fix) -> _Phase:
         if fix.is_saving or any(change.option == "remove_node" for change in fix.changes):

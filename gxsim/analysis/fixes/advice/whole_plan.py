@@ -157,12 +157,16 @@ class PlanChecker:
         _add_nodes(supplies, changes, missing.nodes if adds_nodes else ())
         supplies.raise_quotas(missing.quotas if raises_quotas and steps[1:] else {})
         repairs, earlier_harm = 0, None
+        reasons = dict.fromkeys(supplies.changes, "some of the new replicas stay Pending")
         while True:
             plan = join_steps(steps, supplies.changes)
             result = self._check(plan, supplies)
             if isinstance(result, PlanComparison):
                 plan = replace(plan, outcomes=result.after, trade_offs=result.list_trade_offs())
-                return self._avoid_trade_offs(steps, supplies, plan, result) if adds_nodes and raises_quotas else plan
+                if adds_nodes and raises_quotas:
+                    plan = self._avoid_trade_offs(steps, supplies, plan, result)
+                reasons = dict.fromkeys(supplies.changes, "the failure of a zone does more harm than today") | reasons
+                return _explain_nodes(plan, reasons)
             # The last repair has added all nodes that this failure lacked. Only a shortage gets one node at a time.
             is_incurable = result.harm is not None and result.harm == earlier_harm and not result.harm.is_shortage
             if is_incurable or repairs == MAX_REPAIRS:
@@ -175,6 +179,7 @@ class PlanChecker:
                 _add_nodes(supplies, plan.changes, setback.find_nodes())
             if supplies.changes == supplied:
                 return result
+            reasons = dict.fromkeys(supplies.changes, str(setback.objection)) | reasons
 
     def _avoid_trade_offs(
         self, steps: Sequence[Fix], supplies: Attempt, traded: WholePlan, comparison: PlanComparison
@@ -253,6 +258,16 @@ class PlanChecker:
 
         position = bisect_left(range(1, len(steps)), True, key=is_harmful)
         return position, objections[position + 1]
+
+
+def _explain_nodes(plan: WholePlan, reasons: Mapping[Change, str]) -> WholePlan:
+    """Add to the steps with nodes the *reasons* for which the check of *plan* has added them."""
+    steps = []
+    for item in plan.steps:
+        reason = reasons.get(item.changes[0]) if find_copied_node(item.changes[0]) and not item.gain else None
+        text = f"{item.text} With fewer nodes, the plan failed its check ({reason})." if reason else item.text
+        steps.append(replace(item, text=text))
+    return replace(plan, steps=tuple(steps))
 
 
 def _with_stages(batch: Sequence[Edit], stages: Mapping[tuple[Change, ...], MigrationStage]) -> list[Edit]:

@@ -88,6 +88,13 @@ def test_a_plan_gets_quota_and_nodes_for_as_long_as_they_may_help(case, step, ra
     assert (changes, remaining) == (None if supplies is None else [*map(change, supplies), *step.changes], [])
 
 
+@pytest.mark.parametrize(("first", "reason"), [(WORSE, "(worse)"), (TRADED, "the failure of a zone")])
+def test_the_nodes_of_a_plan_name_the_check_that_fails_without_them(case, first, reason):
+    checker, remaining = prepare_checker(case), [first, Passed()]
+    checker._check = lambda *_: remaining.pop(0)
+    assert [reason in step.text for step in checker.build([SCALE]).steps] == [True, False]
+
+
 @pytest.mark.parametrize("position", range(4))
 @pytest.mark.parametrize("in_rollout", [True, False])
 def test_the_first_step_that_does_harm_is_left_out(case, position, in_rollout):

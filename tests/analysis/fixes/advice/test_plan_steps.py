@@ -83,6 +83,15 @@ def test_what_fixes_lack_together_is_needed_by_those_that_could_use_it():
     ]
 
 
+def test_a_step_tells_its_own_nodes_from_those_of_all_steps():
+    steps = arrange_steps([replica("shop/web", node("a")), replica("shop/cart")], [node("b")])
+    by_name = {step.name: step for step in steps}
+    assert by_name["shop-web-replica"].shared_needs == by_name["shop-cart-replica"].shared_needs == ("nodes-like-b",)
+    assert "shop-web-replica needs" in by_name["nodes-like-a"].text
+    assert "2 steps need this capacity together" in by_name["nodes-like-b"].text
+    assert not arrange_steps([replica("shop/web")], [node("b")])[-1].shared_needs
+
+
 def test_a_fix_needs_the_step_that_makes_part_of_it():
     spread = tried(Change(WITH, "replica=shop/web"), Change(WITH, "spread=shop/web"))
     assert list_needs(arrange_steps([replica("shop/web"), spread]))[1] == ("shop-web-spread", "shop-web-replica")
