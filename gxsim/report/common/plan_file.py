@@ -9,7 +9,7 @@ from gxsim.analysis.base.fix_table import list_measured_objects
 from gxsim.analysis.fixes.advice.plan_harm import TradeOff, describe_change
 from gxsim.analysis.fixes.advice.plan_steps import NamedStep
 from gxsim.analysis.fixes.advice.whole_plan import Standings, WholePlan
-from gxsim.analysis.fixes.edits.node_totals import PlannedNode, list_node_totals
+from gxsim.analysis.fixes.edits.node_totals import NodeCriteria, list_node_totals
 from gxsim.loader.case import Case
 from gxsim.loader.nodes.prices import format_money
 from gxsim.loader.write_back.yaml_text import dump_yaml
@@ -126,7 +126,7 @@ def describe_left_out(plan: WholePlan) -> Iterator[str]:
             yield f"The plan leaves out this fix, {why}: {step.text_with_note}"
 
 
-def _step_fields(step: NamedStep, total_nodes: int, kind: PlannedNode) -> dict[str, Any]:
+def _step_fields(step: NamedStep, total_nodes: int, kind: NodeCriteria) -> dict[str, Any]:
     fields = {
         "name": step.name,
         "needs": list(step.needs),

@@ -28,7 +28,7 @@ SIZE_TOLERANCE = 0.1  # assumed: equal machines differ by less, in what their fi
 MIB = 2**20
 
 
-class PlannedNode(NamedTuple):
+class NodeCriteria(NamedTuple):
     """The *labels*, the *taints* and the *resources* that make nodes one kind. What it leaves out may be anything."""
 
     labels: Mapping[str, str] = frozendict()
@@ -55,17 +55,17 @@ class NodeCounter:
         staying = (node for node in case.cluster.nodes if node.name not in leaving)
         self._nodes = [(node, _list_taints(node)) for node in staying]
 
-    def count(self, kind: PlannedNode) -> int:
+    def count(self, kind: NodeCriteria) -> int:
         """Count the nodes of this *kind*."""
         labels, amounts = kind.labels.items(), kind.amounts
         in_pool = (node for node, taints in self._nodes if kind.taints is None or taints == sorted(kind.taints))
         return sum(labels <= node.labels.items() and _has_size(node, amounts) for node in in_pool)
 
-    def add(self, kind: PlannedNode, count: int) -> None:
+    def add(self, kind: NodeCriteria, count: int) -> None:
         node = Node(name="", labels=kind.labels, allocatable=kind.amounts)
         self._nodes += [(node, sorted(kind.taints or ()))] * count
 
-    def find_kind(self, changes: Sequence[Change]) -> PlannedNode:
+    def find_kind(self, changes: Sequence[Change]) -> NodeCriteria:
         """Return the kind of the nodes that *changes* add, as far as all have the same."""
         cluster, nodes = self._case.cluster, self._list_new_nodes(changes)
         first, taints = nodes[0], _list_taints(nodes[0])
@@ -76,7 +76,7 @@ class NodeCounter:
         gpus = sorted({name for node in (*cluster.nodes, *nodes) for name in node.allocatable if is_gpu(name)})
         amounts = {name: first.allocatable.get(name, 0) for name in ("cpu", "memory", *gpus)}
         shared = [name for name in amounts if all(_has_size(node, {name: amounts[name]}) for node in nodes)]
-        return PlannedNode(
+        return NodeCriteria(
             {key: value for key, value in labels.items() if all(node.labels.get(key) == value for node in nodes)},
             taints if has_one_pool else None,
             {name: _format_resource(name, amounts[name]) for name in shared},
@@ -118,14 +118,14 @@ def _format_resource(name: str, amount: int) -> str:
     return format_quantity(Fraction(amount, _count_units(name)))
 
 
-def list_node_totals(case: Case, steps: Sequence[Sequence[Change]]) -> Iterator[tuple[int, PlannedNode]]:
+def list_node_totals(case: Case, steps: Sequence[Sequence[Change]]) -> Iterator[tuple[int, NodeCriteria]]:
     """Yield for the changes of each of *steps* how many nodes of its kind there are after it, and that kind.
 
     That is 0 for a step that adds none, or only copies of nodes that gxsim has assumed.
     """
     counter = NodeCounter(case, chain.from_iterable(steps))
     for changes in steps:
-        total = 0, PlannedNode()
+        total = 0, NodeCriteria()
         if added := count_new_nodes(changes):
             with suppress(ScenarioError):
                 kind = counter.find_kind(changes)

@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 from gxsim.analysis.base.change import WITH, Change
 from gxsim.analysis.base.runs.runner import SimulationStart
 from gxsim.analysis.fixes.edits.edits import parse_edits
-from gxsim.analysis.fixes.edits.node_totals import NodeCounter, PlannedNode, count_new_nodes, drop_new_nodes
+from gxsim.analysis.fixes.edits.node_totals import NodeCounter, NodeCriteria, count_new_nodes, drop_new_nodes
 from gxsim.analysis.fixes.edits.plans import OrderedStep, list_steps_in_order
 from gxsim.analysis.fixes.remediation.changes import list_changes
 from gxsim.analysis.fixes.remediation.control_plane import ControlPlaneLayout
@@ -52,7 +52,7 @@ def find_progress(file: PlanFile, case: Case, variables: Mapping[str, str] | Non
     for fields, step in planned:
         changes = step.changes
         if fields.total_nodes:
-            kind = PlannedNode(fields.node_labels, fields.node_taints, fields.node_resources)
+            kind = NodeCriteria(fields.node_labels, fields.node_taints, fields.node_resources)
             surplus = counter.count(kind) + count_new_nodes(changes) - fields.total_nodes
             changes = drop_new_nodes(changes, surplus)
             counter.add(kind, count_new_nodes(changes))
