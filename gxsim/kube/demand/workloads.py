@@ -17,6 +17,7 @@ from gxsim.kube.demand.containers import assume_cpu_shares, long_running_contain
 from gxsim.kube.demand.load_share import Candidate, MemoryGrowth, find_following_cpu
 from gxsim.kube.demand.processes import ProcessLimit, find_process_limit
 from gxsim.kube.state import ClusterState, pod_workload_key
+from gxsim.kube.state.inferred_owners import Key, list_operator_workloads
 from gxsim.kube.state.label_index import ServiceLookup
 from gxsim.kube.state.usage import PodUsage
 from gxsim.model.catalogue.lookup import find_software
@@ -336,10 +337,18 @@ def _find_watched_memory(cluster: Cluster, configured: Sequence[Usage]) -> Itera
             )
 
 
+def list_long_running_workloads(cluster: Cluster) -> list[Workload]:
+    """List the top-level workloads that replace their pods, including those inferred for the pods of operators."""
+    keys = {workload.full_key for workload in cluster.workloads}
+    listed = [w for w in cluster.workloads if w.kind in POD_REPLACING_KINDS and w.owner_key not in keys]
+    return [*listed, *list_operator_workloads(cluster)]
+
+
 def running_pods_by_workload(cluster: Cluster) -> Mapping[tuple[str, str, str], list[Pod]]:
     """Group the Running pods of *cluster* by the kind, namespace and name of their top-level workload."""
     keys = {workload.full_key for workload in cluster.workloads}
-    parents = {workload.full_key: workload.owner_key for workload in cluster.workloads if workload.owner_key in keys}
+    parents: dict[Key | None, Key | None] = {w.full_key: w.owner_key for w in cluster.workloads if w.owner_key in keys}
+    parents |= {workload.owner_key: workload.full_key for workload in list_operator_workloads(cluster)}
     pods = defaultdict[tuple[str, str, str], list[Pod]](list)
     for pod in cluster.pods:
         if pod.node_name and pod.phase == "Running" and (owner := pod.owner_key):
@@ -349,10 +358,8 @@ def running_pods_by_workload(cluster: Cluster) -> Mapping[tuple[str, str, str], 
 
 def _build_entries(cluster: Cluster, configured: Sequence[Usage]) -> Iterator[WorkloadDemand]:
     measured, running = cluster.measured, running_pods_by_workload(cluster)
-    keys, autoscaled = {w.full_key for w in cluster.workloads}, {hpa.target: hpa for hpa in cluster.autoscalers}
-    for workload in cluster.workloads:
-        if workload.kind not in POD_REPLACING_KINDS or workload.owner_key in keys:
-            continue
+    autoscaled = {hpa.target: hpa for hpa in cluster.autoscalers}
+    for workload in list_long_running_workloads(cluster):
         key, pods = workload.key, running.get(workload.full_key, [])
         replicas = measured.replicas.get(key, workload.replicas)
         in_model = find_usage(configured, workload.namespace, workload.name)

@@ -4,6 +4,7 @@ import re
 from collections import defaultdict
 from collections.abc import Mapping
 
+from gxsim.kube.state.inferred_owners import list_operator_workloads
 from gxsim.loader.objects.pod_owners import HASH_LABEL, Key, workload_key
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.pod import Pod
@@ -25,8 +26,15 @@ MAX_NAME_LENGTH, MAX_BASE_LENGTH = 63, 58
 
 
 def workload_owners(cluster: Cluster) -> dict[Key, Key | None]:
-    """Map the key of each workload to that of its owner, or to None."""
-    return {workload.full_key: workload.owner_key for workload in cluster.workloads}
+    """Map the key of each workload to that of its owner, or to None.
+
+    A custom resource that owns pods maps to their inferred workload, which may have another name.
+    """
+    parents = {workload.full_key: workload.owner_key for workload in cluster.workloads}
+    for workload in list_operator_workloads(cluster):
+        if workload.owner_key and workload.owner_key[2] != workload.name:
+            parents |= {workload.full_key: None, workload.owner_key: workload.full_key}
+    return parents
 
 
 def owning_workloads(pod: Pod, parents: Mapping[Key, Key | None]) -> list[str]:

@@ -48,6 +48,7 @@ from gxsim.kube.state import (
 )
 from gxsim.kube.state.columns import LONG_AGO_S, ReadyPod
 from gxsim.kube.state.control_plane import BrokenComponents
+from gxsim.kube.state.inferred_owners import TERMINAL_PHASES, pinned_node
 from gxsim.kube.state.provided_volumes import notes_on_copies
 from gxsim.kube.state.records import SCHEDULER
 from gxsim.kube.state.rng_keys import set_draw_keys
@@ -62,7 +63,7 @@ from gxsim.model.k8s.pod import Pod, PodTemplate
 from gxsim.model.spec.placement import Placement
 from gxsim.simulation.bootstrap.durations import restore_run_times, restore_startup_times
 from gxsim.simulation.bootstrap.local_images import LocalImageCheck
-from gxsim.simulation.bootstrap.owners import TERMINAL_PHASES, OwnerResolver, pinned_node
+from gxsim.simulation.bootstrap.owners import OwnerResolver
 from gxsim.simulation.bootstrap.snapshot import (
     STUCK_AFTER_S,
     VolumeRestorer,

@@ -4,7 +4,6 @@ An owner that the snapshot lacks, or whose kind is unknown, is inferred from its
 Treating those pods as bare pods would predict outages that do not happen.
 """
 
-import re
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
@@ -16,26 +15,33 @@ from gxsim.kube.controllers.common.names import CONTROLLER_LABELS, HASH_LABEL, R
 from gxsim.kube.controllers.workloads.replica_set import build_replica_set
 from gxsim.kube.controllers.workloads.stateful_set import revision_label
 from gxsim.kube.state import NO_OWNER, ClusterState, Owner
+from gxsim.kube.state.inferred_owners import (
+    REPLICATED,
+    TERMINAL_PHASES,
+    Key,
+    build_shared_template,
+    find_newest,
+    find_ordinals,
+    infer_kind,
+    infer_workload,
+    is_live_pod,
+)
 from gxsim.kube.state.label_index import LabelIndex, build_selector_index, pod_index_keys
 from gxsim.kube.state.operators import returns_with_node
 from gxsim.kube.state.workloads import Rollouts
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.k8s.cluster import Service, Workload
-from gxsim.model.k8s.pod import KNOWN_CONTROLLERS, OwnerReference, Pod, PodTemplate
-from gxsim.model.k8s.selectors import NodeSelector, NodeSelectorTerm, Requirement
+from gxsim.model.k8s.pod import KNOWN_CONTROLLERS, Pod, PodTemplate
 from gxsim.util.grouping import group_by
 
-Key = tuple[str, str, str]  # kind, namespace, name
 PARENT_KINDS = {"ReplicaSet": "Deployment", "Job": "CronJob"}  # child kind -> parent kind
 EQUIVALENT_KINDS = {"ReplicationController": "ReplicaSet"}  # controllers that replace pods in the same way
-REPLICATED = ("ReplicaSet", "ReplicationController")  # their pods have generated names
 MISSING_REPLICA_SETS_NOTE = Note(
     category=ASSUMED,
     subject="ReplicaSets",
     reason="pods are matched to Deployments by name",
     missing=("ReplicaSet",),
 )
-TERMINAL_PHASES = ("Succeeded", "Failed")
 
 
 class OwnerResolver:
@@ -290,7 +296,7 @@ class OwnerResolver:
     def _infer_replica_set(self, row: int, key: Key, pods: Sequence[Pod]) -> Owner:
         """Infer the ReplicaSet *key* of the Deployment in *row* from its *pods*."""
         controller = self.state.owners[row]
-        template, hashed = _shared_template(pods), pods[0].template.labels[HASH_LABEL]
+        template, hashed = build_shared_template(pods), pods[0].template.labels[HASH_LABEL]
         owner = build_replica_set(self.state, row, controller.template, self.created_s, hashed=hashed)
         owner.name = key[2]
         if not controller.template.could_create(template):
@@ -304,23 +310,16 @@ class OwnerResolver:
     def _add_assumed_owner(self, key: Key, pods: Sequence[Pod]) -> None:
         """Add an owner for *pods* whose controller is unknown or missing, using the known kind that they resemble."""
         kind, namespace, name = key
-        live = [pod for pod in pods if pod.phase not in TERMINAL_PHASES and not pod.terminating]
+        live = list(filter(is_live_pod, pods))
         if not live:
             return
-        recreation = live[0].template.recreation
-        if recreation or kind == "Job":
-            assumed_kind = recreation.like if recreation else "Job"
-        elif kind == "DaemonSet" or all(pinned_node(pod) for pod in live):
-            assumed_kind = "DaemonSet"
-        else:
-            fixed = kind not in REPLICATED and (_ordinals(live) or all(pod.has_fixed_name for pod in live))
-            assumed_kind = "StatefulSet" if fixed else "ReplicaSet"
+        assumed_kind = infer_kind(key, live)
         if assumed_kind == "ReplicaSet" and len({pod.template.claims for pod in live}) > 1:
             for pod in live:  # each pod has its own volumes, which its replacement keeps
                 self._add_owner(("Pod", namespace, pod.name), self._infer_owner(key, assumed_kind, [pod]))
         else:
             self._add_owner(key, self._infer_owner(key, assumed_kind, live))
-        if recreation:
+        if live[0].template.recreation:
             return
         missing, reason = tuple[str, ...](), f"assumed to recreate pods like a {assumed_kind}"
         if kind in KNOWN_CONTROLLERS:
@@ -331,33 +330,15 @@ class OwnerResolver:
 
     def _infer_owner(self, key: Key, assumed_kind: str, pods: Sequence[Pod]) -> Owner:
         """Build an owner of *assumed_kind* that could have created *pods*."""
-        kind, namespace, name = key
-        newest, template = _newest(pods), _shared_template(pods)
+        owner = Owner.from_workload(infer_workload(key, assumed_kind, pods), created_s=self.created_s)
+        owner.name_revision(find_newest(pods).template.labels.get(REVISION_LABEL, ""))
         if assumed_kind == "StatefulSet":
-            template = replace(template, claims=())  # further pods get their own PVCs
-        is_padded = any(re.search(r"-0\d+$", pod.name) for pod in pods)  # store-0001 is a name, and no ordinal
-        numbered = _ordinals(pods) if assumed_kind == "StatefulSet" and not is_padded else []
-        ordinals = numbered or list(range(len(pods)))
-        workload = Workload(
-            kind=assumed_kind,
-            namespace=namespace,
-            name=newest.name.rpartition("-")[0] if numbered else name,
-            template=_restrict_to_nodes(template, pods) if assumed_kind == "DaemonSet" else template,
-            replicas=len(pods),
-            completions=len(pods),
-            parallelism=len(pods),
-            owner=OwnerReference(kind=kind, name=name),
-            pod_management_policy="Parallel",
-            update_strategy="OnDelete",
-            first_ordinal=min(ordinals),
-        )
-        owner = Owner.from_workload(workload, created_s=self.created_s)
-        owner.name_revision(newest.template.labels.get(REVISION_LABEL, ""))
-        if assumed_kind == "StatefulSet":
+            numbered = find_ordinals(pods)
+            ordinals = numbered or range(len(pods))
             owner.pod_templates = dict(zip(ordinals, (pod.template for pod in pods), strict=True))
             owner.pod_names = dict(zip(ordinals, (pod.name for pod in pods), strict=True)) if not numbered else {}
         elif assumed_kind == "ReplicaSet":
-            owner.role_templates = _role_templates(template, pods)
+            owner.role_templates = _role_templates(owner.template, pods)
         return owner
 
 
@@ -412,30 +393,7 @@ def _equals_ignoring_hash(template: PodTemplate, other: PodTemplate) -> bool:
     return has_same_metadata and template.manifest.get("spec") == other.manifest.get("spec")
 
 
-# ---- inferring an owner from its pods ---------------------------------------------------------------------------
-
-
-def _ordinals(pods: Sequence[Pod]) -> list[int]:
-    """Return the numeric suffixes of the pod names if they share one stem; empty for generated names."""
-    names = [pod.name.rpartition("-") for pod in pods]
-    if len({stem for stem, _, _ in names}) != 1 or not all(end.isdecimal() and len(end) < 5 for _, _, end in names):
-        return []
-    return [int(end) for _, _, end in names]
-
-
-def _newest(pods: Sequence[Pod]) -> Pod:
-    return max(pods, key=lambda pod: (pod.created_unix_s or 0.0, pod.name))
-
-
-def _shared_template(pods: Sequence[Pod]) -> PodTemplate:
-    """Return the newest pod's template without the labels that some of *pods* lack, such as ``role: primary``."""
-    template = _newest(pods).template
-    labels = {
-        name: value
-        for name, value in template.labels.items()
-        if name in (HASH_LABEL, REVISION_LABEL) or all(pod.template.labels.get(name) == value for pod in pods)
-    }
-    return template if labels == template.labels else replace(template, labels=labels)
+# ---- labels that pods got at run time -------------------------------------------------------------------------------
 
 
 def run_time_labels(owner: Owner, labels: Mapping[str, str]) -> dict[str, str]:
@@ -474,17 +432,3 @@ def _role_templates(template: PodTemplate, pods: Sequence[Pod]) -> dict[PodTempl
         role = next((role for role in counts if role.labels == labels), None) or replace(template, labels=labels)
         counts[role] = counts.get(role, 0) + 1
     return counts
-
-
-def pinned_node(pod: Pod) -> str:
-    """Return the node that *pod* requires by ``metadata.name``, as DaemonSet pods do; "" if there is none."""
-    terms = pod.template.node_affinity.terms if pod.template.node_affinity else ()
-    fields = [field for term in terms for field in term.fields if field.key == "metadata.name"]
-    return next((field.values[0] for field in fields if len(field.values) == 1), "")
-
-
-def _restrict_to_nodes(template: PodTemplate, pods: Sequence[Pod]) -> PodTemplate:
-    """Return *template* with a node affinity for exactly the nodes on which *pods* run."""
-    nodes = tuple(sorted({pod.node_name or pinned_node(pod) for pod in pods}))
-    field = Requirement("metadata.name", "In", nodes)
-    return replace(template, node_affinity=NodeSelector((NodeSelectorTerm((), (field,)),)))

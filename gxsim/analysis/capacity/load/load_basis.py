@@ -9,6 +9,7 @@ import numpy as np
 from gxsim.analysis.capacity.load.load_placement import LoadPlacer
 from gxsim.analysis.fixes.edits.load import LoadScope
 from gxsim.kube.demand.supply import NO_ROW, CpuModel
+from gxsim.kube.state import pod_workload_key
 from gxsim.kube.state.usage import PodUsage
 from gxsim.simulation.results.overloads import Basis, Resource
 
@@ -50,7 +51,11 @@ class LoadBasis(NamedTuple):
 
 
 def measure_coverage(cpu: CpuModel, scope: LoadScope) -> float:
-    """Return the share of the CPU requests in *scope* that belongs to workloads with a known demand."""
+    """Return the share of the CPU requests in *scope* that belongs to pods with known usage.
+
+    The pods of Jobs, bare pods and those that an operator keeps on each node have no row in the demand. If they were
+    measured, their usage counts on their nodes and stays the same under any load.
+    """
     if not cpu.demand:
         return 0.0
     if scope.workload:
@@ -59,8 +64,11 @@ def measure_coverage(cpu: CpuModel, scope: LoadScope) -> float:
     is_counted = state.pod_active & (state.pod_node >= 0) & ~state.details.pod_static[: len(state.pod_active)]
     if scope.namespace:
         is_counted &= np.isin(state.pod_template, state.templates_in(scope.namespace))
-    weights = cpu.weight * is_counted
-    return float(weights[cpu.rows != NO_ROW].sum() / max(weights.sum(), 1.0))
+    weights, is_known, table = cpu.weight * is_counted, cpu.rows != NO_ROW, state.cluster.measured.table
+    for pod in np.flatnonzero(is_counted & ~is_known).tolist() if table else ():
+        usage = table.get(pod_workload_key(state, pod))
+        is_known[pod] = usage is not None and usage.pod.cpu_milli is not None
+    return float(weights[is_known].sum() / max(weights.sum(), 1.0))
 
 
 def describe_basis(placer: LoadPlacer) -> LoadBasis:

@@ -15,12 +15,12 @@ from gxsim.analysis.fit.utilisation.table import Load
 from gxsim.analysis.fixes.edits.replica_growth import SYSTEM_NAMESPACE
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.controllers.hpa.steady_state import find_steady_states
-from gxsim.kube.demand.workloads import CpuDemand
+from gxsim.kube.demand.workloads import CpuDemand, list_long_running_workloads
 from gxsim.loader.files.fields import suggest_name
 from gxsim.loader.scenario.targets import ObjectTarget, match_one
 from gxsim.model.base.notes import NO_EFFECT, UNKNOWN, Gap, GapReason, NamedAssumption, Note
 from gxsim.model.base.object_ref import ObjectRef
-from gxsim.model.k8s.cluster import POD_REPLACING_KINDS, Cluster, Workload
+from gxsim.model.k8s.cluster import Cluster, Workload
 from gxsim.model.k8s.control_plane import ControlPlane
 from gxsim.model.k8s.metrics import LoadChange, LoadFactors
 from gxsim.model.spec.model import Model
@@ -119,7 +119,7 @@ class LoadScope(NamedTuple):
 
     def select(self, cluster: Cluster) -> list[Workload]:
         """List the running workloads of *cluster* in this scope. A DaemonSet is in it only by name."""
-        workloads = _top_workloads(cluster)
+        workloads = list_long_running_workloads(cluster)
         if self.workload:
             return [workload for workload in workloads if workload.key == self.workload]
         running = (workload for workload in workloads if workload.kind != "DaemonSet" and workload.replicas)
@@ -128,7 +128,7 @@ class LoadScope(NamedTuple):
 
 def _find_steps_by_workload(cluster: Cluster, visits: Mapping[str, float]) -> dict[str, set[str]]:
     """Map each workload to the Services that select its pods and have *visits*."""
-    workloads, steps = _top_workloads(cluster), defaultdict[str, set[str]](set)
+    workloads, steps = list_long_running_workloads(cluster), defaultdict[str, set[str]](set)
     for service in cluster.services:
         for workload in workloads if visits.get(service.key) else ():
             if service.reaches(workload.template):
@@ -174,7 +174,7 @@ def parse_load(text: str) -> tuple[str, float]:
 
 def resolve_load_scope(name: str, cluster: Cluster, where: Argument) -> LoadScope:
     """Find the namespace or, failing that, the workload called *name*. Raises ScenarioError at *where*."""
-    workloads = _top_workloads(cluster)
+    workloads = list_long_running_workloads(cluster)
     namespaces = sorted({workload.namespace for workload in workloads})
     if not name or name in namespaces:
         return LoadScope(namespace=name)
@@ -183,11 +183,6 @@ def resolve_load_scope(name: str, cluster: Cluster, where: Argument) -> LoadScop
         return LoadScope(workload=target.key)
     hint = suggest_name(name, [*namespaces, *(target.key for target in targets)])
     raise ScenarioError(where, f"there is no namespace or workload {name!r}; {hint}")
-
-
-def _top_workloads(cluster: Cluster) -> list[Workload]:
-    keys = {workload.full_key for workload in cluster.workloads}
-    return [w for w in cluster.workloads if w.kind in POD_REPLACING_KINDS and w.owner_key not in keys]
 
 
 def notes_on_load(
