@@ -25,6 +25,7 @@ from gxsim.analysis.fixes.remediation.proposal import Proposal
 from gxsim.analysis.fixes.remediation.remedy import Remedy
 from gxsim.kube.scheduler import SchedulerProfile
 from gxsim.kube.state import ClusterState
+from gxsim.loader.control_plane.nodes import has_control_plane_label
 from gxsim.loader.node_pools.membership import name_pools
 from gxsim.loader.nodes.machine_types import machine_type_of
 from gxsim.loader.nodes.prices import format_money
@@ -152,7 +153,8 @@ def describe_copies(nodes: Sequence[Node], state: ClusterState) -> Sentence:
         alike[pool, machine_type_of(node.labels), frozenset(node.allocatable.items())].append(node)
     short_names, kinds = shorten_node_names(node.name for node in state.nodes), []
     for copies in alike.values():
-        name, machine_type = copies[0].name, machine_type_of(copies[0].labels)
+        original = min(copies, key=lambda node: has_control_plane_label(node.labels))
+        name, machine_type = original.name, machine_type_of(original.labels)
         traits = (f" ({machine_type})" if machine_type else "") + _describe_zones(copies)
         kinds.append(Sentence(f"{counted(len(copies), 'node')} like ", NamedNode(short_names.get(name, name)), traits))
     text = join_sentences([join_sentences(kinds[:-1], ", "), kinds[-1]], " and ")

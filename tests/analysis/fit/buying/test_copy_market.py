@@ -3,6 +3,7 @@
 import pytest
 
 import gxsim
+from gxsim.analysis.capacity.pending_findings import describe_copies
 from gxsim.analysis.fit.buying.copy_market import CopyMarket
 from gxsim.analysis.fixes.advice.plan_nodes import find_relief_nodes
 from gxsim.analysis.fixes.advice.trial import Trial
@@ -12,6 +13,7 @@ from gxsim.analysis.fixes.remediation.unblock import Unblocker
 from gxsim.model.k8s.fit_error import FitError
 from tests.support import builders as b
 
+CONTROL_PLANE = {"node-role.kubernetes.io/control-plane": "true"}
 UNEVEN_ZONES = [b.node("a1", zone="a"), b.node("a2", zone="a"), b.node("b1", zone="b")]
 SIZES = [b.node("large", cpu="8", memory="32Gi"), b.node("medium", memory="16Gi"), b.node("small", cpu="2")]
 
@@ -31,6 +33,24 @@ def buy_one(nodes):
 )
 def test_one_node(nodes, like):
     assert buy_one(nodes).name == like
+
+
+@pytest.mark.parametrize(
+    ("worker", "is_offered"),
+    [
+        pytest.param(b.node("worker", cpu="8", zone="a"), False, id="a larger worker"),
+        pytest.param(b.node("worker", cpu="2", zone="a"), True, id="a smaller worker"),
+        pytest.param(b.node("worker", cpu="8", zone="b"), True, id="a worker in another zone"),
+    ],
+)
+def test_a_control_plane_node_is_copied_only_if_no_worker_can_replace_it(worker, is_offered):
+    state = gxsim.place([b.node("cp", zone="a", labels=CONTROL_PLANE), b.node("twin", zone="b"), worker]).state
+    assert ("cp" in {offer.like for offer in CopyMarket(state, state.nodes).offers}) is is_offered
+
+
+def test_copies_of_one_shape_are_named_after_a_worker():
+    state = gxsim.place([b.node("cp", zone="a", labels=CONTROL_PLANE), b.node("worker", zone="b")]).state
+    assert describe_copies(state.nodes, state).startswith("2 nodes like worker ")
 
 
 def test_nothing_is_bought_without_a_node_to_copy():
