@@ -33,9 +33,10 @@ def describe_ineffective_changes(changes: Sequence[AppliedChange]) -> list[str]:
 def describe_changes(changes: Sequence[AppliedChange]) -> list[str]:
     """Return the lines under ``Changed``: the options that took effect, and a sentence on each other one."""
     applied = [Sentence(Code(format_applied_changes(changes), is_shell=True))]
-    plans = [_describe_plan(change.plan) for change in changes if change.plan and change.has_effect]
+    # All plans are applied together, so each records the same totals.
+    totals = [_describe_plan(change.plan) for change in changes if change.plan and change.has_effect][:1]
     progress = [_describe_progress(change.plan) for change in changes if change.plan and change.plan.done]
-    return [*filter(None, [*applied, *plans]), *describe_ineffective_changes(changes), *progress]
+    return [*filter(None, [*applied, *totals]), *describe_ineffective_changes(changes), *progress]
 
 
 def list_plan_assumptions(changes: Sequence[AppliedChange]) -> list[str]:

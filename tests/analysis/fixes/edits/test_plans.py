@@ -176,3 +176,11 @@ def test_an_error_is_not_blamed_on_another_option_of_the_plan_with_the_same_valu
     with pytest.raises(gxsim.ScenarioError) as raised:
         apply_changes(shop, {"apply": "plan", "changes": "shop/web=2"})
     assert "plan.yaml" not in str(raised.value)
+
+
+def test_several_plans_share_one_line_of_totals():
+    write_plan(SECOND_CART)
+    Path("nodes.yaml").write_text(yaml.safe_dump(plan(NEW_NODE)))
+    words = ["place", "-f", SHOP, "--apply", "plan", "--apply", "nodes.yaml"]
+    changed = foot_of(CliRunner().invoke(app, words).stdout)["Changed"]
+    assert changed.count("Before: 3 nodes") == changed.count("After: 4 nodes") == 1
