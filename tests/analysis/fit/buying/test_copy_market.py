@@ -86,3 +86,18 @@ def test_a_rare_shape_is_copied_only_if_no_common_one_will_do(monkeypatch):
     state = gxsim.place([b.node("common-0", cpu="8"), b.node("common-1", cpu="8"), b.node("rare", cpu="2")]).state
     assert CopyMarket(state, state.nodes).buy_one().name == "common-0"
     assert CopyMarket(state, state.nodes[2:]).buy_one().name == "rare"
+
+
+@pytest.mark.parametrize(
+    "needs",
+    [
+        {"pod_spec": {"nodeSelector": CONTROL_PLANE}},
+        {"pod_spec": {"nodeSelector": {"disk": "ssd"}}},
+        {"containers": [b.container(resources={"limits": {"example.com/fpga": "1"}})]},
+    ],
+)
+def test_a_control_plane_node_that_pods_need_is_copied(needs):
+    node = b.node("cp", labels=CONTROL_PLANE | {"disk": "ssd"})
+    node["status"]["allocatable"]["example.com/fpga"] = "1"
+    state = gxsim.place([node, b.node("worker", cpu="8"), b.deployment("shop/web", 1, **needs)]).state
+    assert "cp" in {offer.like for offer in CopyMarket(state, state.nodes).offers}
