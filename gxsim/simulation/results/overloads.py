@@ -93,6 +93,7 @@ class Shortage(NamedTuple):
     ``place`` is the container, the called step, or the slowest stage of the ledger. ``workload`` owns the busiest pod.
     ``limit`` names the quota or node pool behind the ``bottleneck``, and ``basis`` the source of the demand, if known.
     If it ``has_unknown_processes``, there may be no shortage. A limit that only delays requests has a ``busy_share``.
+    If the workload ``is_down``, none of its pods runs, so only the ``bottleneck`` is a cause.
     """
 
     object: ObjectRef
@@ -107,6 +108,7 @@ class Shortage(NamedTuple):
     basis: Basis | None = None
     has_unknown_processes: bool = False
     busy_share: float | None = None
+    is_down: bool = False
 
     @property
     def subject(self) -> ObjectRef:

@@ -266,7 +266,7 @@ class LoadPlacer:
             return shortage
         key = shortage.workload.key
         if key in self.demand.rows and (stop := placement.stops.get(self.demand.rows[key])):
-            return shortage._replace(bottleneck=stop)
+            return shortage._replace(bottleneck=stop, is_down=not utilisation.pods[row])
         steady = self.steady_states(factor).get(key)
         return shortage._replace(bottleneck=Bottleneck.MAX_REPLICAS) if steady and steady.is_capped else shortage
 

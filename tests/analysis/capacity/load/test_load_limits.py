@@ -12,6 +12,7 @@ from gxsim.analysis.base.runs.runner import SimulationStart
 from gxsim.analysis.base.runs.work_budget import WorkBudget
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.capacity.load.load_headroom import confirm_load_limits
+from gxsim.analysis.capacity.load.load_limits import find_lasting_overload
 from gxsim.analysis.capacity.load.load_result import FACTORS, N_MINUS_1, NOW, ZONE_DOWN
 from gxsim.analysis.failures.outage.failure_sweep import FailureSweep
 from gxsim.analysis.fit.utilisation.meter import LoadMeter
@@ -189,3 +190,12 @@ def test_a_stateful_set_that_a_run_leaves_down_is_not_merely_interrupted():
     limit = gxsim.headroom(ROOT / "docs" / "example-traces").load.limits[N_MINUS_1]
     assert list(map(str, limit.stranded)) == ["images/postgres"]
     assert limit.interrupted > limit.stranded
+
+
+@pytest.mark.parametrize(("on", "is_outage"), [(["a1"], True), (["a1", "b1"], False)])
+def test_a_workload_whose_pods_are_all_pending_is_down(tmp_path, on, is_outage):
+    other = web(None, on=["b1"], request="2" if on[1:] else "4", limit=None, key="shop/other")
+    case = load_cluster(tmp_path, *web(900, on=on, request="1500m", limit="1500m"), *other, nodes=["a1", "b1"])
+    placed = gxsim.place(case)
+    overload = find_lasting_overload(placed.state, case, node_failures(placed.state))
+    assert [(entry.bottleneck, entry.cause.is_down) for entry in overload.workloads] == [(Bottleneck.NODES, is_outage)]

@@ -100,6 +100,9 @@ def name_limit(limit: LimitRow) -> str:
 def explain_limit(load: LoadLimits, first: FirstLimit, throttled: Container | None) -> str:
     """Say how much of the *first* limit is used now, and why no more pods help. *throttled* has that CPU limit."""
     limit, cause = first.limit, first.limit.overloaded[0].cause
+    if cause.is_down:
+        subject = str(cause.subject) if first.workloads[1:] else "It"
+        return join_sentences([f"{subject} has no running pod.", OBSTACLES.get(cause.bottleneck, "")])
     user, resource = f"a pod of {cause.subject}" if first.workloads[1:] else "a pod", RESOURCES[cause.resource]
     if throttled and cause.workload:
         resource = f"its limit of {human_cpu(throttled.limits['cpu'])} CPU"

@@ -167,6 +167,11 @@ def test_the_main_limits_include_the_lowest_after_a_failure_and_the_objectives()
     [
         (shortage(), [limit_row(2.0)], "At today's load with all nodes up, a pod uses 50% of the CPU limit."),
         (shortage("cart"), [limit_row(2.0)], "At that load, a pod runs out of the CPU limit."),
+        (
+            shortage(bottleneck=Bottleneck.NODES, is_down=True),
+            [limit_row(2.0)],
+            "It has no running pod. No node has capacity for further pods.",
+        ),
     ],
 )
 def test_a_limit_is_explained_by_its_own_row(cause, rows, sentences):

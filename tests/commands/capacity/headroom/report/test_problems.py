@@ -108,6 +108,7 @@ def test_problems_of_pending_pods(kind, failed_node, fields, key, harm):
         (load(2.0, 0.9), "shop/web: overloaded at today's load if a node fails"),
         (load(2.0, limit(0.9, failure=NODE_A)), "shop/web: overloaded at today's load if a fails"),
         (load(2.0, 1.5, limit(0.9, failure=ZONE_A)), "shop/web: overloaded at today's load if a zone fails"),
+        (load(2.0, 1.5, limit(0.0, shortage(is_down=True), failure=ZONE_A)), "shop/web: down if a zone fails"),
     ],
 )
 def test_a_limit_with_a_fix_is_listed_with_its_failure(limits, title):
