@@ -13,6 +13,7 @@ from gxsim.analysis.fit.buying.offers import Offer
 from gxsim.analysis.fit.packing.groups import Floats, Ints
 from gxsim.errors import ScenarioError
 from gxsim.kube.state import ClusterState
+from gxsim.loader.control_plane.nodes import has_control_plane_label
 from gxsim.loader.node_pools.membership import name_pools, round_shape
 from gxsim.loader.nodes.machine_types import machine_type_of
 from gxsim.loader.nodes.prices import Price, checked_price, monthly_cost
@@ -82,12 +83,20 @@ class NodeMarket:
 
     @cached_property
     def shapes(self) -> list[tuple[int, ...]]:
-        """The offers, grouped into those that are the same shape in different zones."""
+        """The offers, grouped into those that are the same shape in different zones.
+
+        The copy of a control-plane node joins the workers of its shape only if its pool and zone offer no worker.
+        Otherwise, spreading new workers over the zones would add control-plane nodes.
+        """
         groups: dict[Hashable, list[int]] = {}
+        sites = [*zip(self.pool_names[self.present :], (offer.zone for offer in self.offers), strict=True)]
+        is_worker = [not has_control_plane_label(offer.node.labels) for offer in self.offers]
+        worker_sites = set(compress(sites, is_worker))
         for index, offer in enumerate(self.offers):
             key: Hashable = offer.label
             if offer.like:
-                key = self.pool_names[self.present + index], round_shape(offer.node), machine_type_of(offer.node.labels)
+                is_apart = not is_worker[index] and sites[index] in worker_sites
+                key = sites[index][0], round_shape(offer.node), machine_type_of(offer.node.labels), is_apart
             groups.setdefault(key, []).append(index)
         return [tuple(group) for group in groups.values()]
 

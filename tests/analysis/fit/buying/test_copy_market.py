@@ -101,3 +101,14 @@ def test_a_control_plane_node_that_pods_need_is_copied(needs):
     node["status"]["allocatable"]["example.com/fpga"] = "1"
     state = gxsim.place([node, b.node("worker", cpu="8"), b.deployment("shop/web", 1, **needs)]).state
     assert "cp" in {offer.like for offer in CopyMarket(state, state.nodes).offers}
+
+
+@pytest.mark.parametrize(
+    ("others", "likes"), [([], {"cp", "small"}), ([b.node("large", cpu="8", zone="a")], {"small"})]
+)
+def test_workers_spread_to_a_control_plane_node_only_in_a_zone_without_workers(others, likes):
+    vip = b.workload("DaemonSet", "kube-system/vip", pod_spec={"nodeSelector": CONTROL_PLANE})
+    state = gxsim.place([b.node("cp", zone="a", labels=CONTROL_PLANE), b.node("small", zone="b"), *others, vip]).state
+    market = CopyMarket(state, state.nodes).market
+    offered = [offer.like for offer in market.offers]
+    assert {offered[offer] for offer in market.find_same_shape(offered.index("small"))} == likes
