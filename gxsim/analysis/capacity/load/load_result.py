@@ -212,11 +212,6 @@ class LoadLimit:
         return bool(self.overloaded) and all(entry.cause.has_unknown_processes for entry in self.overloaded)
 
     @property
-    def is_outage(self) -> bool:
-        """True if all workloads that set the factor have no running pod just above it."""
-        return bool(self.overloaded) and all(entry.cause.is_down for entry in self.overloaded)
-
-    @property
     def is_exceeded(self) -> bool:
         """True if the present load is surely too much."""
         return self.factor < 1 and not self.has_unknown_processes

@@ -325,8 +325,8 @@ def rank_existing_shapes(nodes: Sequence[Node], cluster: Cluster, keys: Sequence
 
     Workers count as different shapes if they differ in a label that pods select or that is among *keys*, or in a
     resource that pods request. The worker with the fewest extended resources stands for its shape. The larger shape
-    wins a tie, and the shapes of untainted control-plane nodes come last. They are left out where a plain worker of
-    their pool and zone could run the same pods. Tainted ones are no workers. A zone that is down has no shapes.
+    wins a tie, and the shapes of untainted control-plane nodes come last. Tainted ones are no workers. A zone that is
+    down has no shapes.
     """
     selected = [*_selected_labels(cluster), *keys]
     requested = {name for template in cluster.templates for name in template.requests}
@@ -345,17 +345,7 @@ def rank_existing_shapes(nodes: Sequence[Node], cluster: Cluster, keys: Sequence
     def commonness(shape: ExistingShape) -> tuple[int, int, tuple[int, int]]:
         return plain_workers[shape.kind], all_workers[shape.kind], round_shape(shape.node)
 
-    def can_replace(shape: ExistingShape, other: ExistingShape) -> bool:
-        if shape.pool != other.pool or zone_of(shape.node) != zone_of(other.node):
-            return False
-        amounts = dict(_round_allocatable(shape.node, requested))
-        is_as_large = all(amounts[name] >= amount for name, amount in _round_allocatable(other.node, requested))
-        return is_as_large and all(shape.node.labels.get(key) == other.node.labels.get(key) for key in selected)
-
-    plain = [shape for shape in shapes.values() if not has_control_plane_label(shape.node.labels)]
-    control_plane = [shape for shape in shapes.values() if has_control_plane_label(shape.node.labels)]
-    needed = [shape for shape in control_plane if not any(can_replace(worker, shape) for worker in plain)]
-    return sorted([*plain, *needed], key=commonness, reverse=True)
+    return sorted(shapes.values(), key=commonness, reverse=True)
 
 
 def find_originals(nodes: Sequence[Node], cluster: Cluster) -> dict[str, Node]:

@@ -35,19 +35,6 @@ def test_one_node(nodes, like):
     assert buy_one(nodes).name == like
 
 
-@pytest.mark.parametrize(
-    ("worker", "is_offered"),
-    [
-        pytest.param(b.node("worker", cpu="8", zone="a"), False, id="a larger worker"),
-        pytest.param(b.node("worker", cpu="2", zone="a"), True, id="a smaller worker"),
-        pytest.param(b.node("worker", cpu="8", zone="b"), True, id="a worker in another zone"),
-    ],
-)
-def test_a_control_plane_node_is_copied_only_if_no_worker_can_replace_it(worker, is_offered):
-    state = gxsim.place([b.node("cp", zone="a", labels=CONTROL_PLANE), b.node("twin", zone="b"), worker]).state
-    assert ("cp" in {offer.like for offer in CopyMarket(state, state.nodes).offers}) is is_offered
-
-
 def test_copies_of_one_shape_are_named_after_a_worker():
     state = gxsim.place([b.node("cp", zone="a", labels=CONTROL_PLANE), b.node("worker", zone="b")]).state
     assert describe_copies(state.nodes, state).startswith("2 nodes like worker ")
@@ -86,21 +73,6 @@ def test_a_rare_shape_is_copied_only_if_no_common_one_will_do(monkeypatch):
     state = gxsim.place([b.node("common-0", cpu="8"), b.node("common-1", cpu="8"), b.node("rare", cpu="2")]).state
     assert CopyMarket(state, state.nodes).buy_one().name == "common-0"
     assert CopyMarket(state, state.nodes[2:]).buy_one().name == "rare"
-
-
-@pytest.mark.parametrize(
-    "needs",
-    [
-        {"pod_spec": {"nodeSelector": CONTROL_PLANE}},
-        {"pod_spec": {"nodeSelector": {"disk": "ssd"}}},
-        {"containers": [b.container(resources={"limits": {"example.com/fpga": "1"}})]},
-    ],
-)
-def test_a_control_plane_node_that_pods_need_is_copied(needs):
-    node = b.node("cp", labels=CONTROL_PLANE | {"disk": "ssd"})
-    node["status"]["allocatable"]["example.com/fpga"] = "1"
-    state = gxsim.place([node, b.node("worker", cpu="8"), b.deployment("shop/web", 1, **needs)]).state
-    assert "cp" in {offer.like for offer in CopyMarket(state, state.nodes).offers}
 
 
 @pytest.mark.parametrize(

@@ -188,7 +188,7 @@ def _judge_limit(load: LoadLimits, first: FirstLimit) -> Verdict:
 def _title_limit(load: LoadLimits, first: FirstLimit) -> str:
     limit, subject = first.limit, join_names(first.workloads, MAX_NAMES_LENGTH)
     title = f"{subject}: reaches its limit at {format_multiple(limit.factor)} {load.reference}"
-    if limit.factor < 1 and limit.is_outage:
+    if limit.factor < 1 and all(entry.cause.is_down for entry in limit.overloaded):
         title = f"{subject}: down"
     elif limit.factor < 1:
         title = f"{subject}: {'may be ' if limit.has_unknown_processes else ''}overloaded at {load.reference}"
