@@ -207,11 +207,17 @@ class ClusterChecks:
             if len(self.new.list_pods(target)) > len(self.old.list_pods(target)):
                 continue  # an added pod may stay Pending
             node = self.new.find_unreplaced_node(target)
-            if node and not self.old.find_unreplaced_node(target):
+            # The new nodes may end a shortage of today, which then does not excuse the rule.
+            if node and not all(trial.find_unreplaced_node(target) for trial in (self.old, self._with_nodes_only)):
                 failure = Unavailability((self.new.start.state.node_index[node],))
                 find_nodes = partial(find_nodes_for_failures, self.new, [failure])
                 return Setback(Objection(ObjectionCode.BLOCKS_REPLACEMENT, node), frozenset([target.key]), find_nodes)
         return None
+
+    @cached_property
+    def _with_nodes_only(self) -> Trial:
+        """The cluster with the new nodes, and no other change."""
+        return Trial(self.old.case, self.new.fixes, origin=self.old.origin) if self.new.fixes else self.old
 
     @cached_property
     def _spread(self) -> list[ObjectTarget]:

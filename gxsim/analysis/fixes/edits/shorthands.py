@@ -77,7 +77,10 @@ lazy from gxsim.analysis.fixes.remediation.shared_service import plan_shared_ser
 
 Expansion = Callable[[Sequence[Shorthand], SimulationStart], Edit]
 Remedies = Mapping[Shorthand, KnownRemedy]
-_SPREAD = "a topologySpreadConstraint on {} with maxSkew 1, DoNotSchedule and nodeTaintsPolicy Honor"
+_SPREAD = (
+    "a topologySpreadConstraint on {} with maxSkew 1, nodeTaintsPolicy Honor and DoNotSchedule "
+    "(with a nodeSelector or ScheduleAnyway if it would count nodes that cannot run the pod)"
+)
 EFFECTS = {
     Remedy.REPLICA: "at least 2 replicas, also as the minimum of its HPA",
     **{kind: _SPREAD.format(key) for kind, key in TOPOLOGY_KEYS.items()},

@@ -9,7 +9,7 @@ from gxsim.analysis.base.change import Change
 from gxsim.analysis.fixes.remediation.fixes import MIN_DOMAINS, TOLERATION_S, TOPOLOGY_KEYS, Shorthand
 from gxsim.analysis.fixes.remediation.patches import has_unsafe_surge, pdb_patch
 from gxsim.analysis.fixes.remediation.remedy import Remedy
-from gxsim.analysis.fixes.remediation.usable_nodes import needs_min_domains
+from gxsim.analysis.fixes.remediation.usable_nodes import SOFT_SPREAD, choose_spread_form, needs_min_domains
 from gxsim.kube.controllers.node.node_lifecycle import UNREACHABLE_KEY
 from gxsim.loader.scenario.targets import KINDS
 from gxsim.model.base.object_ref import ObjectRef
@@ -122,7 +122,10 @@ def _changes_of(cluster: Cluster, workload: Workload, fix: Shorthand) -> Iterato
             )
         case Remedy.SPREAD | Remedy.ZONE_SPREAD:
             key = TOPOLOGY_KEYS[fix.kind]
-            current, new, wording = _spread_values(template, key)
+            form = choose_spread_form(cluster, template, key)
+            for label, value in form.node_selector.items():
+                yield ValueChange(ref, f"nodeSelector[{label}]", UNSET, value, f"add the nodeSelector {label}={value}")
+            current, new, wording = _spread_values(template, key, form.when_unsatisfiable)
             if needs_min_domains(cluster, template, key):
                 setting = f"minDomains {MIN_DOMAINS}"
                 wording = f"set {setting} in its {SPREAD_FIELD}" if current == new else f"{wording} with {setting}"
@@ -149,20 +152,21 @@ def _changes_of(cluster: Cluster, workload: Workload, fix: Shorthand) -> Iterato
                     yield from allow_one_eviction(pdb)
 
 
-def _spread_values(template: PodTemplate, key: str) -> tuple[str, str, str]:
-    """Abbreviate the spread constraints of *template* before and after it gets a strict one on *key*, and word that."""
+def _spread_values(template: PodTemplate, key: str, when_unsatisfiable: str) -> tuple[str, str, str]:
+    """Abbreviate the spread constraints of *template* before and after it gets one on *key*, and word that."""
     domain, rules = key.rpartition("/")[2], template.topology_spread_constraints
     subject = f"{SPREAD_FIELD} over {'nodes' if domain == 'hostname' else 'zones'}"
     rule = next((rule for rule in rules if rule.topology_key == key), None)
+    suffix = f" with {SOFT_SPREAD}" if when_unsatisfiable == SOFT_SPREAD else ""
     if rule is None:
         others = [rule.topology_key.rpartition("/")[2] for rule in rules]
-        return "+".join(others) or UNSET, "+".join([*others, domain]), f"add {subject}"
+        return "+".join(others) or UNSET, "+".join([*others, domain]), f"add {subject}{suffix}"
     if not (rule.selector and rule.selector.matches(template.labels)):
-        wording = f"make {SPREAD_FIELD} select its own pods"
+        wording = f"make {SPREAD_FIELD} select its own pods{suffix}"
         return f"{domain} (selects other pods)", f"{domain} (its own pods)", wording
-    if rule.when_unsatisfiable != "DoNotSchedule":
-        wording = f"set DoNotSchedule in {subject}"
-        return f"{domain} ({rule.when_unsatisfiable})", f"{domain} (DoNotSchedule)", wording
+    if rule.when_unsatisfiable != when_unsatisfiable:
+        wording = f"set {when_unsatisfiable} in {subject}"
+        return f"{domain} ({rule.when_unsatisfiable})", f"{domain} ({when_unsatisfiable})", wording
     return f"{domain} (maxSkew {rule.max_skew})", f"{domain} (maxSkew 1)", f"set maxSkew 1 in {subject}"
 
 

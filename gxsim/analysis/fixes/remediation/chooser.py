@@ -51,6 +51,7 @@ from gxsim.analysis.fixes.remediation.safety import NEEDS_REPLICATION, check_fix
 from gxsim.analysis.fixes.remediation.spot_remedies import is_store, propose_on_demand
 from gxsim.analysis.fixes.remediation.unblock import Unblocker, WorkloadUnblocker
 from gxsim.analysis.fixes.remediation.unready_pods import propose_for_unready
+from gxsim.analysis.fixes.remediation.usable_nodes import HARD_SPREAD, SpreadForm, choose_spread_form
 from gxsim.analysis.inputs.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.kube.kubelet.image_pulls import Images
 from gxsim.kube.kubelet.node_local_data import find_misplaced_data
@@ -582,10 +583,23 @@ def propose_for_luck(lucky: Sequence[Luck], state: ClusterState, model: Model) -
         step = Proposal(Remedy.MIN_REPLICAS, listed(list(names.values()), 2), details)
         steps.append(_with_safe_fixes(step, Remedy.REPLICA, list(names), state, model))
     for remedy in (Remedy.ZONE_SPREAD, Remedy.SPREAD):
-        if workloads := [workload for workload in spread if spread[workload] is remedy]:
-            step = Proposal(Remedy.SPREAD_RULE, listed(list(map(str, workloads)), 2), {"key": TOPOLOGY_KEYS[remedy]})
-            steps.append(_with_safe_fixes(step, remedy, workloads, state, model))
+        steps += _propose_spread(remedy, [ref for ref in spread if spread[ref] is remedy], state, model)
     return reduce(Proposal.followed_by, steps)
+
+
+def _propose_spread(remedy: Remedy, refs: Sequence[ObjectRef], state: ClusterState, model: Model) -> list[Proposal]:
+    """Return the steps that keep the pods of the workloads *refs* apart. A soft constraint would leave that to luck."""
+    key, steps = TOPOLOGY_KEYS[remedy], []
+    templates = {ObjectRef(*workload.full_key): workload.template for workload in state.cluster.workloads}
+    groups: dict[tuple[Remedy, bool], list[ObjectRef]] = {}
+    for ref in refs:
+        form = choose_spread_form(state.cluster, templates[ref], key) if ref in templates else SpreadForm()
+        wording = Remedy.SPREAD_RULE if form == SpreadForm() else Remedy.SELECT_AND_SPREAD
+        groups.setdefault((wording, form.when_unsatisfiable == HARD_SPREAD), []).append(ref)
+    for (wording, has_patch), workloads in groups.items():
+        step = Proposal(wording, listed(list(map(str, workloads)), 2), {"key": key})
+        steps.append(_with_safe_fixes(step, remedy, workloads, state, model) if has_patch else step)
+    return steps
 
 
 def _with_safe_fixes(

@@ -10,7 +10,7 @@ from gxsim.analysis.base.patch import Patch
 from gxsim.analysis.fixes.remediation.fixes import MIN_DOMAINS, TOLERATION_S, TOPOLOGY_KEYS, Shorthand
 from gxsim.analysis.fixes.remediation.remedy import Remedy
 from gxsim.analysis.fixes.remediation.safety import shared_volumes
-from gxsim.analysis.fixes.remediation.usable_nodes import needs_min_domains
+from gxsim.analysis.fixes.remediation.usable_nodes import choose_spread_form, needs_min_domains
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
 from gxsim.kube.controllers.common.names import HASH_LABEL
 from gxsim.kube.controllers.node.node_lifecycle import NOT_READY_KEY, UNREACHABLE_KEY
@@ -148,20 +148,26 @@ def shorten_eviction(tolerations: Sequence[Mapping[str, Any]]) -> list[Mapping[s
 
 
 def _spread_constraints(cluster: Cluster, workload: Workload, kinds: Sequence[Remedy]) -> Object:
-    """Build the pod spec patch that adds hard spread constraints, replacing any with the same topology key."""
+    """Build the pod spec patch that adds spread constraints, replacing any with the same topology key."""
     keys = [TOPOLOGY_KEYS[kind] for kind in kinds if kind in TOPOLOGY_KEYS]
     # Without Honor, a failed node counts as an empty domain and keeps the replacement pods Pending.
-    strict: Object = {"maxSkew": 1, "whenUnsatisfiable": "DoNotSchedule", "nodeTaintsPolicy": "Honor"}
+    common: Object = {"nodeTaintsPolicy": "Honor"}
     if workload.kind == "Deployment":
-        strict["matchLabelKeys"] = [HASH_LABEL]
-    rules: list[Any] = [{"topologyKey": key, **strict, "labelSelector": _selector(workload)} for key in keys]
-    for rule in rules:
-        if needs_min_domains(cluster, workload.template, rule["topologyKey"]):
+        common["matchLabelKeys"] = [HASH_LABEL]
+    rules, labels = list[Any](), dict[str, str]()
+    for key in keys:
+        form = choose_spread_form(cluster, workload.template, key)
+        labels |= form.node_selector
+        rule: Object = {"topologyKey": key, "maxSkew": 1, "whenUnsatisfiable": form.when_unsatisfiable, **common}
+        rule["labelSelector"] = _selector(workload)
+        if needs_min_domains(cluster, workload.template, key):
             rule["minDomains"] = MIN_DOMAINS
+        rules.append(rule)
     existing = _configured(workload.template, "topologySpreadConstraints")
     if any(rule["topologyKey"] in keys for rule in existing):
         rules = [REPLACE_LIST, *(rule for rule in existing if rule["topologyKey"] not in keys), *rules]
-    return {"topologySpreadConstraints": rules} if rules else {}
+    pod_spec = {"nodeSelector": labels, "topologySpreadConstraints": rules}
+    return {field: value for field, value in pod_spec.items() if value}
 
 
 def pdb_patch(cluster: Cluster, workload: Workload) -> Patch:

@@ -86,6 +86,10 @@ class Remedy(Enum):
     )
     POOL_SPREAD = "Let {name} run in a second pool, and spread its pods over both by the label of the pool"
     SPREAD_RULE = "Spread the pods of {name} by a topologySpreadConstraint on {key} with maxSkew 1 and DoNotSchedule"
+    SELECT_AND_SPREAD = (
+        "Give {name} a nodeSelector for the nodes that have the resources it requests. "
+        "Then spread its pods by a topologySpreadConstraint on {key} with maxSkew 1 and DoNotSchedule"
+    )
     MIN_REPLICAS = "Set {field}: {replicas} in {kind} {name}"
     PDB = "Add a PDB for {name}", Facts(option="budget", has_patch=True)
     PDB_BESIDE_OWNER = "Add a PDB with minAvailable: {count} for the pods of {name}, unless {owner} can create one"

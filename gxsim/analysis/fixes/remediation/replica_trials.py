@@ -191,7 +191,7 @@ class ReplicaTrial:
 
 
 def _with_spread(template: PodTemplate, key: str, selector: LabelSelector | None) -> PodTemplate:
-    """Return *template* with the strict spread over the label *key* that a patch would add, if there is a key."""
+    """Return *template* with a hard spread over the label *key*, if any. A soft one needs a second domain as well."""
     if not key:
         return template
     rule = TopologySpreadConstraint(key, 1, "DoNotSchedule", selector, node_taints_policy="Honor")

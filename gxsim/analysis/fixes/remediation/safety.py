@@ -24,7 +24,7 @@ from gxsim.analysis.fixes.remediation.fixes import (
 )
 from gxsim.analysis.fixes.remediation.remedy import Remedy
 from gxsim.analysis.fixes.remediation.second_replica import is_declared_redundant, list_software_objections
-from gxsim.analysis.fixes.remediation.usable_nodes import needs_min_domains
+from gxsim.analysis.fixes.remediation.usable_nodes import HARD_SPREAD, choose_spread_form, needs_min_domains
 from gxsim.analysis.inputs.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
 from gxsim.kube.controllers.disruption.pdb import pdbs_for_labels
@@ -383,9 +383,10 @@ def _existing_setting(state: ClusterState, workload: Workload, kind: Remedy) -> 
         if term.topology_key == TOPOLOGY_KEYS.get(kind) and term.selector and term.selector.matches(template.labels):
             return f"required anti-affinity on {term.topology_key}"
     for rule in template.topology_spread_constraints:
-        is_strict = rule.max_skew == 1 and rule.when_unsatisfiable == "DoNotSchedule"
-        is_same = is_strict and rule.topology_key == TOPOLOGY_KEYS.get(kind)
-        if is_same and rule.selector and rule.selector.matches(template.labels):
+        if rule.max_skew != 1 or rule.topology_key != TOPOLOGY_KEYS.get(kind):
+            continue
+        sufficient = (HARD_SPREAD, choose_spread_form(state.cluster, template, rule.topology_key).when_unsatisfiable)
+        if rule.when_unsatisfiable in sufficient and rule.selector and rule.selector.matches(template.labels):
             is_idle = (rule.min_domains or 1) < 2 and needs_min_domains(state.cluster, template, rule.topology_key)
             return "" if is_idle else f"a topology spread constraint on {rule.topology_key}"
     return ""

@@ -1,6 +1,7 @@
 """Propose on-demand nodes for the workloads that a Spot reclaim takes down."""
 
 from collections.abc import Sequence
+from dataclasses import replace
 
 from gxsim.analysis.fixes.remediation.changes import list_changes, set_field
 from gxsim.analysis.fixes.remediation.fixes import Shorthand, target_of
@@ -69,7 +70,8 @@ def propose_on_demand(state: ClusterState, model: Model, workload: Workload, pod
     if check_fixes(state, model, spread, pods[0]):
         return on_demand
     # The rollout may put all pods on one new node.
-    spreading = Proposal(Remedy.CHANGE, name, fixes=spread, changes=list_changes(state.cluster, workload, spread))
+    without_spot = replace(state.cluster, nodes=tuple(node for node in state.cluster.nodes if not is_spot(node)))
+    spreading = Proposal(Remedy.CHANGE, name, fixes=spread, changes=list_changes(without_spot, workload, spread))
     return on_demand.or_else(on_demand.followed_by(spreading))
 
 

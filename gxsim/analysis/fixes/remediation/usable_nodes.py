@@ -1,16 +1,28 @@
-"""Find the nodes on which a workload may run at all, however full they are."""
+"""Find the nodes on which a workload may run at all, however full they are, and the topology spread that suits them."""
 
-from collections.abc import Sequence
+from collections import Counter
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
+from typing import NamedTuple
 
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
 from gxsim.kube.scheduler.plugins.taint_toleration import first_untolerated
 from gxsim.kube.state import ClusterState
 from gxsim.loader.nodes.cloned_nodes import is_pool_taint
+from gxsim.model.catalogue.gpu_labels import GPU_NODE_LABELS
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.node import HOSTNAME, ZONE_LABELS, Node, zone_of
 from gxsim.model.k8s.node_pool import SPOT_LABELS, is_spot
 from gxsim.model.k8s.pod import PodTemplate
+
+HARD_SPREAD, SOFT_SPREAD = "DoNotSchedule", "ScheduleAnyway"
+
+
+class SpreadForm(NamedTuple):
+    """The ``whenUnsatisfiable`` of a new topology spread, and the labels that it adds to the pod's ``nodeSelector``."""
+
+    when_unsatisfiable: str = HARD_SPREAD
+    node_selector: Mapping[str, str] = frozendict()
 
 
 def find_tolerated_nodes(state: ClusterState, template: PodTemplate) -> set[int]:
@@ -23,19 +35,65 @@ def find_usable_nodes(state: ClusterState, template: PodTemplate) -> set[int]:
     return allowed_nodes(template, state.nodes) & find_tolerated_nodes(state, template)
 
 
+def choose_spread_form(cluster: Cluster, template: PodTemplate, key: str) -> SpreadForm:
+    """Return the strongest topology spread of *template* over the label *key* that blocks no replacement pod.
+
+    The scheduler counts each node that the pod selects and tolerates, even one that has no GPU or is too small for it.
+    A domain of such nodes stays empty, so a hard constraint allows only one pod in each other domain. The same holds
+    for a zone after the failure of its only suitable node.
+
+    A nodeSelector excludes those nodes. A soft constraint comes last, because a rollout may still put all pods on one
+    node, and no autoscaler adds a second domain for it.
+    """
+    nodes = select_usable_nodes(cluster.nodes, template)
+    suitable = [node for node in nodes if _has_resources_for(node, template)]
+    unsuitable = [node for node in nodes if key in node.labels and not _has_resources_for(node, template)]
+    offered = [node for node in _list_offered_nodes(cluster, template) if _has_resources_for(node, template)]
+    counts = Counter(node.labels.get(key) for node in suitable)
+    growing = {node.labels.get(key) for node in offered}
+    if all(counts[node.labels[key]] > 1 or node.labels[key] in growing for node in unsuitable):
+        return SpreadForm()
+    if selector := _find_gpu_selector([*suitable, *offered], unsuitable):
+        return SpreadForm(HARD_SPREAD, selector)
+    awaits_domain = len(counts) < 2 and any(key == HOSTNAME or domain not in counts for domain in growing)
+    return SpreadForm(HARD_SPREAD if awaits_domain else SOFT_SPREAD)
+
+
+def _find_gpu_selector(wanted: Sequence[Node], unwanted: Sequence[Node]) -> dict[str, str]:
+    """Return a well-known label that all *wanted* nodes have and no *unwanted* one, or else nothing."""
+    for label in GPU_NODE_LABELS if wanted else ():
+        value = wanted[0].labels.get(label)
+        is_shared = all(node.labels.get(label) == value for node in wanted)
+        if value and is_shared and all(node.labels.get(label) != value for node in unwanted):
+            return {label: value}
+    return {}
+
+
+def _has_resources_for(node: Node, template: PodTemplate) -> bool:
+    requests = template.requests.items()
+    return node.has_unknown_size or all(amount <= node.allocatable.get(name, 0) for name, amount in requests)
+
+
+def _list_offered_nodes(cluster: Cluster, template: PodTemplate) -> list[Node]:
+    offered = [offering.node for pool in cluster.node_pools if pool.autoscaler for offering in pool.offerings]
+    return select_usable_nodes(offered, template) if offered and not template.names_its_nodes else []
+
+
 def needs_min_domains(cluster: Cluster, template: PodTemplate, key: str) -> bool:
     """Return True if the nodes for *template* have one value of the label *key*, and an autoscaler can add another.
 
     A topology spread counts only the domains that have a node. With one, every pod fits, and so no node is added
-    (kubernetes.io/docs/concepts/scheduling-eviction/topology-spread-constraints).
+    (kubernetes.io/docs/concepts/scheduling-eviction/topology-spread-constraints). A soft one has no ``minDomains``.
     """
-    offered = [offering.node for pool in cluster.node_pools if pool.autoscaler for offering in pool.offerings]
-    if not offered or template.names_its_nodes:
+    new_nodes = _list_offered_nodes(cluster, template)
+    if not new_nodes:
         return False
+    form = choose_spread_form(cluster, template, key)
+    template = replace(template, node_selector={**template.node_selector, **form.node_selector})
     domains = {node.labels.get(key) for node in select_usable_nodes(cluster.nodes, template)}
-    if len(domains) != 1:
+    if len(domains) != 1 or form.when_unsatisfiable == SOFT_SPREAD:
         return False
-    new_nodes = select_usable_nodes(offered, template)
+    new_nodes = select_usable_nodes(new_nodes, template)
     return any(key == HOSTNAME or node.labels.get(key) not in domains for node in new_nodes)
 
 

@@ -5,6 +5,7 @@ import math
 import pytest
 
 import gxsim
+from gxsim.analysis.base.runs.runner import SimulationStart
 from gxsim.analysis.base.state.initial_state import build_initial_state
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.failures.outage.impact_classes import ImpactClassifier
@@ -13,6 +14,7 @@ from gxsim.analysis.failures.targets.luck import find_luck
 from gxsim.analysis.failures.targets.suite import resolve_suite
 from gxsim.analysis.fixes.advice.trial import Trial
 from gxsim.analysis.fixes.edits.at_source import write_at_source
+from gxsim.analysis.fixes.remediation.chooser import propose_for_luck
 from gxsim.analysis.fixes.remediation.remedy import Remedy
 from gxsim.commands.report.render import render
 from gxsim.report.common.patch_files import patch_files
@@ -192,6 +194,14 @@ def test_applications_with_soft_rules_share_one_row():
     assert (result.verdict, result.assessment.fails) == (Verdict.WARNING, False)
     [row] = render(result).table.rows
     assert "cart, mail and web" in row[-1].text
+
+
+@pytest.mark.parametrize(("cpu", "remedy"), [("4", Remedy.SPREAD_RULE), ("50m", Remedy.SELECT_AND_SPREAD)])
+def test_a_hard_rule_needs_a_node_selector_if_a_node_is_too_small(cpu, remedy):
+    objects = [b.node("a3", zone="a", cpu=cpu), *web(), placed("a1", "b1")]
+    start = SimulationStart(gxsim.load([*NODES, *objects]))
+    proposal = propose_for_luck(luck_of(objects, TARGETS[0]), start.state, start.case.model)
+    assert (proposal.remedy, bool(proposal.fixes)) == (remedy, remedy is Remedy.SPREAD_RULE)
 
 
 @pytest.mark.slow

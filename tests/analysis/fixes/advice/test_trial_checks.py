@@ -5,6 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 import gxsim
+from gxsim.analysis.base.change import WITH, Change
 from gxsim.analysis.base.fix_table import Effort
 from gxsim.analysis.base.runs.runner import SimulationStart
 from gxsim.analysis.failures.outage.effects import Effect
@@ -90,6 +91,17 @@ CASES = {
 @pytest.mark.parametrize(("before", "after", "fix", "code"), CASES.values(), ids=CASES)
 def test_the_pods_must_run_and_leave_others_their_nodes(before, after, fix, code):
     setback = compare(before, after, fix).check_pods()
+    assert (setback and setback.objection.code) == code
+
+
+@pytest.mark.parametrize(("cpu", "code"), [("1", ObjectionCode.BLOCKS_REPLACEMENT), ("3", None)])
+def test_a_shortage_that_a_new_node_ends_does_not_excuse_a_rule_that_blocks_a_replacement(cpu, code):
+    # With large pods, node b and its copy cannot take over from node a, and so the shortage remains.
+    nodes = {"a": "8", "b": "1500m"}
+    question = Question(load(app("web", "aa", cpu), nodes), TrialReply({}), lambda _: TrialReply({}))
+    after = Revision.first(load(app("web", "ab", cpu, **APART), {"a": "8", "b": "4"}))
+    changed = ChangedCluster(question, after, (Change(WITH, "node=b"),), ())
+    setback = ClusterChecks(ClusterBefore(question), changed, [SPREAD]).check_pods()
     assert (setback and setback.objection.code) == code
 
 

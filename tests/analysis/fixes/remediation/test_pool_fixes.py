@@ -100,6 +100,7 @@ def test_a_store_that_a_reclaim_takes_whole_is_moved_to_on_demand_nodes():
     [fix] = (row for row in result.fixes.rows() if "failure_kind=spot" in row["where"])
     assert (fix["label"], fix["after"], "NotIn" in fix["options"]) == ("Fix", 0, True)
     assert "--with spread=shop/index" in fix["options"]  # both pods would fit on one new node
+    assert "ScheduleAnyway" not in fix["text"]
 
 
 @pytest.mark.slow
