@@ -427,8 +427,7 @@ def test_the_fewest_servers_keep_the_control_plane(lose, zones, count, targets, 
 
 
 @pytest.mark.slow
-def test_a_spread_whose_rollout_would_get_stuck_comes_with_a_node(lose):
+def test_a_node_that_is_too_small_does_not_make_a_spread_need_another(lose):
     """node-1 has room for all four pods, and node-2 for none."""
     cluster = node(0, "a", cpu="400m") + node(1, "a", cpu="400m") + node(2, "a", cpu="50m") + deployment("api", [0] * 4)
-    added, *_, spread = fix_options(plan_loss(cluster, "node-0", duration_s="6h"))
-    assert (added.startswith("node="), spread) == (True, "spread=shop/api")
+    assert list(fix_options(plan_loss(cluster, "node-0", duration_s="6h"))) == ["spread=shop/api"]
