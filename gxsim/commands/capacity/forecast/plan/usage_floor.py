@@ -56,11 +56,11 @@ class _PeakUsage(NamedTuple):
 
 
 def raise_requests_to_usage(
-    state: ClusterState, case: Case, timeline: DemandTimeline
+    state: ClusterState, case: Case, growth: DemandTimeline
 ) -> tuple[ClusterState, list[UsageExcess]]:
     """Return *state* with requests that add up to at least the usage, and where they had to be raised.
 
-    The scopes of *timeline* grow at different rates, so their pods are summed separately. Pods that do not grow may use
+    The scopes of *growth* grow at different rates, so their pods are summed separately. Pods that do not grow may use
     what the others leave idle, because that never shrinks. Only the scheduler sees the new requests. Quotas and HPAs
     read those of the containers, which stay as they are.
     """
@@ -69,7 +69,7 @@ def raise_requests_to_usage(
     meter, added = _UsageMeter(state, case), defaultdict[int, dict[str, int]](dict)
     excesses: dict[tuple[str, str], UsageExcess] = {}
     idle = Counter[tuple[str, str]]()  # by pool and resource
-    for pool, is_growing, workloads in _group_pods(state, timeline):
+    for pool, is_growing, workloads in _group_pods(state, growth):
         for resource, usage in (("cpu", meter.measure_cpu(workloads)), ("memory", meter.measure_memory(workloads))):
             column = COLUMNS[resource]
             requests = {key: int(state.requests_of(workloads[key])[:, column].sum()) for key in usage.by_workload}
@@ -96,12 +96,12 @@ def _divide_excess(excess: int, peaks: Mapping[str, float], requests: Mapping[st
     return {key: excess * difference / total for key, difference in differences.items()}
 
 
-def _group_pods(state: ClusterState, timeline: DemandTimeline) -> list[_PodsOfScope]:
+def _group_pods(state: ClusterState, growth: DemandTimeline) -> list[_PodsOfScope]:
     """Group the pods by pool and by the scopes in which they grow, and put those that do not grow last.
 
     Pending pods count only if a scope covers them.
     """
-    scopes = {name: resolve_load_scope(name, state.cluster, Argument("growth", name)) for name in timeline.names}
+    scopes = {name: resolve_load_scope(name, state.cluster, Argument("growth", name)) for name in growth.names}
     pool_of_node = {row: pool.name for pool in find_pools(state) for row in pool.nodes}
     pools = {pod: pool_of_node[int(state.pod_node[pod])] for pod in state.bound_pods().tolist()}
     covering = defaultdict[int, list[str]](list)
@@ -113,7 +113,7 @@ def _group_pods(state: ClusterState, timeline: DemandTimeline) -> list[_PodsOfSc
     groups = defaultdict[tuple[str, tuple[str, ...]], dict[str, list[int]]](dict)
     for pod, pool in pools.items():
         if not state.details.pod_static[pod]:  # Only its kubelet can create it again.
-            names = tuple(covering[pod]) if timeline.has_growth(covering[pod]) else ()
+            names = tuple(covering[pod]) if growth.has_growth(covering[pod]) else ()
             groups[pool, names].setdefault(pod_workload_key(state, pod), []).append(pod)
     grouped = (_PodsOfScope(pool, bool(names), workloads) for (pool, names), workloads in groups.items())
     return sorted(grouped, key=lambda group: not group.is_growing)
