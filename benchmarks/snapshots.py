@@ -23,8 +23,9 @@ import msgspec
 
 from gxsim.kube.apiserver.admission_context import AdmissionContext
 from gxsim.kube.apiserver.defaulting import default_and_mutate, default_fields
-from gxsim.kube.controllers.common.names import HASH_LABEL, REVISION_LABEL, pod_name_suffix
+from gxsim.kube.controllers.common.names import pod_name_suffix
 from gxsim.loader.files.reader import read_documents
+from gxsim.model.k8s.pod import HASH_LABEL, REVISION_LABEL
 from gxsim.util.units import cpu_milli, parse_whole_quantity
 
 Object = dict[str, Any]

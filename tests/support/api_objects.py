@@ -10,7 +10,6 @@ from datetime import UTC, datetime
 from typing import Any
 
 from gxsim.kube.controllers.admission.observed_admission import find_observed_denial
-from gxsim.kube.controllers.common.names import HASH_LABEL
 from gxsim.kube.controllers.workloads.stateful_set import revision_label
 from gxsim.kube.state import (
     CONDITIONS,
@@ -24,7 +23,7 @@ from gxsim.kube.state import (
 )
 from gxsim.kube.state.workloads import Jobs, JobStatus
 from gxsim.model.k8s.cluster import PodDisruptionBudget, PriorityClass, Service, StorageClass, Workload
-from gxsim.model.k8s.pod import PodTemplate, Toleration
+from gxsim.model.k8s.pod import HASH_LABEL, PodTemplate, Toleration
 from gxsim.model.k8s.selectors import LabelSelector, NodeSelector, Requirement
 
 Object = dict[str, Any]

@@ -17,7 +17,7 @@ from gxsim.analysis.base.runs.runner import SimulationStart
 from gxsim.analysis.base.state.service_status import find_unready_services
 from gxsim.analysis.inputs.rollout_notes import STALLED, describe_rollout, unsettled_note
 from gxsim.analysis.inputs.rollout_run import ManifestRollout, has_new_template
-from gxsim.kube.controllers.common.names import CONTROLLER_LABELS, REVISION_LABEL, revision_name
+from gxsim.kube.controllers.common.names import CONTROLLER_LABELS, revision_name
 from gxsim.kube.controllers.workloads.stateful_set import revision_label
 from gxsim.kube.kubelet.pod_timing import ObservedStartup, ObservedStartups, is_start_observed
 from gxsim.kube.state import (
@@ -34,7 +34,7 @@ from gxsim.kube.state.roles import with_current_roles
 from gxsim.loader.case import Case
 from gxsim.model.base.notes import GapReason
 from gxsim.model.k8s.cluster import Claim, Cluster, Volume, Workload
-from gxsim.model.k8s.pod import OwnerReference, Pod, PodTemplate
+from gxsim.model.k8s.pod import REVISION_LABEL, OwnerReference, Pod, PodTemplate
 from gxsim.simulation.bootstrap.initial_state import has_same_initial_state
 from gxsim.simulation.dependencies.build import get_graph
 

@@ -13,7 +13,6 @@ from numpy.typing import NDArray
 
 from gxsim.analysis.base.runs.preemption import Preemptor, find_preemptors
 from gxsim.analysis.base.runs.runner import SimulationStart, create_simulation
-from gxsim.kube.controllers.common.names import HASH_LABEL
 from gxsim.kube.controllers.node.taint_eviction import toleration_s
 from gxsim.kube.datastores.seals import is_sealed
 from gxsim.kube.demand.workloads import get_demand
@@ -39,6 +38,7 @@ from gxsim.model.base.object_ref import KindAndName
 from gxsim.model.k8s.cluster import Cluster, Workload, explain_held_back
 from gxsim.model.k8s.denial import Denial
 from gxsim.model.k8s.node import Taint
+from gxsim.model.k8s.pod import HASH_LABEL
 from gxsim.simulation.reasons import Reason, ReasonCode
 from gxsim.simulation.reasons.broken_components import explain_stopped_component
 from gxsim.simulation.simulator import Simulation

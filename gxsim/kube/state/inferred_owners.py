@@ -7,10 +7,9 @@ import re
 from collections.abc import Sequence
 from dataclasses import replace
 
-from gxsim.kube.controllers.common.names import HASH_LABEL, REVISION_LABEL
 from gxsim.kube.state.operators import returns_with_node
 from gxsim.model.k8s.cluster import Cluster, Workload
-from gxsim.model.k8s.pod import OwnerReference, Pod, PodTemplate
+from gxsim.model.k8s.pod import HASH_LABEL, REVISION_LABEL, OwnerReference, Pod, PodTemplate
 from gxsim.model.k8s.selectors import NodeSelector, NodeSelectorTerm, Requirement
 from gxsim.util.grouping import group_by
 

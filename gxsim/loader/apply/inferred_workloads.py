@@ -7,10 +7,10 @@ from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 
-from gxsim.loader.objects.pod_owners import HASH_LABEL, REVISION_LABEL, Key, workload_key
+from gxsim.loader.objects.pod_owners import Key, workload_key
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.k8s.cluster import POD_REPLACING_KINDS, Cluster, Workload
-from gxsim.model.k8s.pod import Pod
+from gxsim.model.k8s.pod import HASH_LABEL, REVISION_LABEL, Pod
 from gxsim.util.grouping import group_by
 from gxsim.util.units import listed
 

@@ -5,10 +5,10 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from gxsim.loader.nodes.unknown_sizes import with_unknown_sizes
-from gxsim.loader.objects.pod_owners import HASH_LABEL, Key, workload_key
+from gxsim.loader.objects.pod_owners import Key, workload_key
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.k8s.cluster import Cluster, Workload
-from gxsim.model.k8s.pod import Pod
+from gxsim.model.k8s.pod import HASH_LABEL, Pod
 from gxsim.util.units import counted
 
 

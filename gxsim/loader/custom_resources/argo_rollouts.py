@@ -13,10 +13,10 @@ from gxsim.kube.apiserver.admission_context import object_name, object_namespace
 from gxsim.kube.apiserver.default_values import DEFAULT_NAMESPACE
 from gxsim.loader.files.documents import Document, value_at
 from gxsim.loader.objects.hpa import KIND as AUTOSCALER
-from gxsim.loader.objects.pod_owners import HASH_LABEL
 from gxsim.loader.scenario.strategic_patch import PatchedDocument
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.k8s.hpa import KEDA_BOUNDS
+from gxsim.model.k8s.pod import HASH_LABEL
 from gxsim.util.nested_fields import mapping_at
 
 GROUP, ROLLOUT, DEPLOYMENT = "argoproj.io", "Rollout", "Deployment"

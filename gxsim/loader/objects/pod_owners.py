@@ -2,7 +2,6 @@
 
 from collections.abc import Mapping
 
-HASH_LABEL, REVISION_LABEL = "pod-template-hash", "controller-revision-hash"
 Key = tuple[str, str, str]  # kind, namespace, name
 
 

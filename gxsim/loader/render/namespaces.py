@@ -10,12 +10,13 @@ from pathlib import PurePath
 from gxsim.kube.apiserver.default_values import DEFAULT_NAMESPACE
 from gxsim.loader.files.default_namespace import in_namespace, read_scopes
 from gxsim.loader.files.documents import Document, value_at
-from gxsim.loader.objects.pod_owners import HASH_LABEL, Key, workload_key
+from gxsim.loader.objects.pod_owners import Key, workload_key
 from gxsim.loader.render.chart_releases import metadata_value
 from gxsim.loader.render.options import preferred_namespace
 from gxsim.loader.render.placeholders import prominent_assumption
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.k8s.cluster import WORKLOAD_KINDS
+from gxsim.model.k8s.pod import HASH_LABEL
 from gxsim.util.nested_fields import mapping_at
 
 _SUBJECT = "manifests without a namespace"

@@ -19,10 +19,11 @@ from gxsim.kube.apiserver.kinds import Identity, identity
 from gxsim.loader.apply.inferred_workloads import TERMINAL_PHASES
 from gxsim.loader.files.documents import Document, describe_document
 from gxsim.loader.objects.objects import READ_ERRORS, newest_unix_s
-from gxsim.loader.objects.pod_owners import HASH_LABEL, REVISION_LABEL, Key, workload_key
+from gxsim.loader.objects.pod_owners import Key, workload_key
 from gxsim.loader.snapshot.cluster_files import KINDS_WITH_GENERATION, is_earlier_state, is_unedited
 from gxsim.loader.snapshot.same_cluster import ClusterFile
 from gxsim.model.base.notes import ASSUMED, NO_EFFECT, Note
+from gxsim.model.k8s.pod import HASH_LABEL, REVISION_LABEL
 from gxsim.util.grouping import group_by
 from gxsim.util.units import listed
 

@@ -5,9 +5,9 @@ from collections import defaultdict
 from collections.abc import Mapping
 
 from gxsim.kube.state.inferred_owners import list_operator_workloads
-from gxsim.loader.objects.pod_owners import HASH_LABEL, Key, workload_key
+from gxsim.loader.objects.pod_owners import Key, workload_key
 from gxsim.model.k8s.cluster import Cluster
-from gxsim.model.k8s.pod import Pod
+from gxsim.model.k8s.pod import HASH_LABEL, Pod
 
 # Generated name parts have no vowels (k8s.io/apimachinery pkg/util/rand), unlike words.
 _LETTER = "[0-9bcdfghjklmnpqrstvwxz]"

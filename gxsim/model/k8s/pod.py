@@ -14,6 +14,8 @@ from gxsim.model.k8s.selectors import LabelSelector, NodeSelector, NodeSelectorT
 
 # Annotation of pods whose requests a VerticalPodAutoscaler set (kubernetes/autoscaler, its admission controller).
 VPA_UPDATES = "vpaUpdates"
+HASH_LABEL = "pod-template-hash"  # on ReplicaSets and their pods
+REVISION_LABEL = "controller-revision-hash"  # on the pods of StatefulSets and DaemonSets
 SAVED_DEPENDENCIES = "gxsim/needs"  # annotation in which gxsim snapshot keeps the Services that dropped settings named
 SAVED_STORE_SETTINGS = "gxsim/saved-store"  # annotation in which gxsim snapshot keeps a datastore's deciding values
 STORE_ANNOTATION = "gxsim/store"  # declares the settings of a datastore that its manifests leave open

@@ -9,11 +9,11 @@ from typing import Any, NamedTuple
 
 from gxsim.kube.apiserver.admission_context import object_name, object_namespace
 from gxsim.loader.files.documents import Document, describe_document
-from gxsim.loader.objects.pod_owners import HASH_LABEL, workload_key
+from gxsim.loader.objects.pod_owners import workload_key
 from gxsim.loader.usage.pod_workloads import workload_owners
 from gxsim.model.base.notes import ASSUMED, NO_EFFECT, UNKNOWN
 from gxsim.model.k8s.cluster import POD_REPLACING_KINDS, Cluster
-from gxsim.model.k8s.pod import Container, PodTemplate
+from gxsim.model.k8s.pod import HASH_LABEL, Container, PodTemplate
 from gxsim.model.prometheus.prometheus import WorkloadName
 from gxsim.monitoring.config.monitoring_objects import MonitoringObjects, ResourceKey, StoredFile
 

@@ -11,7 +11,7 @@ from functools import cached_property
 
 from gxsim.kube.controllers.admission.admission import Admission
 from gxsim.kube.controllers.admission.count_quotas import admit_owner, counts_as
-from gxsim.kube.controllers.common.names import CONTROLLER_LABELS, HASH_LABEL, REVISION_LABEL, template_hash
+from gxsim.kube.controllers.common.names import CONTROLLER_LABELS, template_hash
 from gxsim.kube.controllers.workloads.replica_set import build_replica_set
 from gxsim.kube.controllers.workloads.stateful_set import revision_label
 from gxsim.kube.state import NO_OWNER, ClusterState, Owner
@@ -31,7 +31,7 @@ from gxsim.kube.state.operators import returns_with_node
 from gxsim.kube.state.workloads import Rollouts
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.k8s.cluster import Service, Workload
-from gxsim.model.k8s.pod import KNOWN_CONTROLLERS, Pod, PodTemplate
+from gxsim.model.k8s.pod import HASH_LABEL, KNOWN_CONTROLLERS, REVISION_LABEL, Pod, PodTemplate
 from gxsim.util.grouping import group_by
 
 PARENT_KINDS = {"ReplicaSet": "Deployment", "Job": "CronJob"}  # child kind -> parent kind

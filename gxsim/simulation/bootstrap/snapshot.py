@@ -15,7 +15,7 @@ import numpy as np
 
 from gxsim.kube.apiserver.pod_references import has_missing_reference
 from gxsim.kube.controllers.common.bad_revisions import CRASHES_AFTER_S, FailingTemplates, TemplateFailure
-from gxsim.kube.controllers.common.names import REVISION_LABEL, revision_name
+from gxsim.kube.controllers.common.names import revision_name
 from gxsim.kube.controllers.volume.attach_detach import AttachedVolumes
 from gxsim.kube.controllers.workloads.job_counts import replaces_only_failed
 from gxsim.kube.controllers.workloads.replica_set import is_active
@@ -49,7 +49,7 @@ from gxsim.model.k8s.cluster import CONFIGURING_KINDS, Claim, Volume, Workload
 from gxsim.model.k8s.image_names import full_image_name
 from gxsim.model.k8s.job import INDEX_FAILURES
 from gxsim.model.k8s.node import ZONE_OUTAGE, Node, zone_of
-from gxsim.model.k8s.pod import BACK_OFF, CONFIG_ERROR, PULL_ERRORS, STARTING, ClaimTemplate, Pod
+from gxsim.model.k8s.pod import BACK_OFF, CONFIG_ERROR, PULL_ERRORS, REVISION_LABEL, STARTING, ClaimTemplate, Pod
 from gxsim.model.k8s.status_reports import CLUSTER_OPERATOR, Trouble
 from gxsim.model.k8s.volume_drivers import STATIC_PROVISIONER, UNKNOWN_DISKS, is_attachment_assumed, is_exclusive
 from gxsim.util.units import human_duration

@@ -13,7 +13,7 @@ from gxsim.kube.controllers.admission.admission import AdmissionError
 from gxsim.kube.controllers.admission.new_defaults import is_equal_ignoring_defaults
 from gxsim.kube.controllers.common.bad_revisions import CRASH, NEVER_READY, WORK, BadRevisions, current_revision
 from gxsim.kube.controllers.common.deletion import delete_pod
-from gxsim.kube.controllers.common.names import HASH_LABEL, template_hash
+from gxsim.kube.controllers.common.names import template_hash
 from gxsim.kube.controllers.hpa.controller import out_of_bounds_reason, rescale_event
 from gxsim.kube.controllers.workloads.deployment import last_revision
 from gxsim.kube.state import NO_OWNER, READY, ClusterState, Event, Owner, pod_top_owners
@@ -31,7 +31,7 @@ from gxsim.loader.apply.service_lb import service_of_lb_pod
 from gxsim.loader.files.fields import suggest_name
 from gxsim.model.base.fields import spec
 from gxsim.model.k8s.cluster import Cluster, PodDisruptionBudget, Workload
-from gxsim.model.k8s.pod import PodTemplate
+from gxsim.model.k8s.pod import HASH_LABEL, PodTemplate
 from gxsim.model.spec.fault import Fault, FaultEffect
 from gxsim.simulation.engine.components import Components
 from gxsim.simulation.faults.kinds import EXTRA_PARAMETERS, FaultContext, FaultKind

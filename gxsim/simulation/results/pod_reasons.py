@@ -8,7 +8,6 @@ import numpy as np
 
 from gxsim.kube.apiserver.pod_references import missing_configuration
 from gxsim.kube.controllers.common.bad_revisions import current_revision, pod_revision
-from gxsim.kube.controllers.common.names import REVISION_LABEL
 from gxsim.kube.controllers.node.taint_eviction import toleration_s
 from gxsim.kube.controllers.workloads.stateful_set import revision_label
 from gxsim.kube.datastores.seals import is_sealed
@@ -37,6 +36,7 @@ from gxsim.kube.state.timeline import Timeline
 from gxsim.kube.state.volume_nodes import describe_volume_topology, disk_nodes, volume_nodes
 from gxsim.kube.state.workloads import Jobs
 from gxsim.model.k8s.denial import OPERATOR, WEBHOOK, Denial
+from gxsim.model.k8s.pod import REVISION_LABEL
 from gxsim.simulation.dependencies.declared import PROBES
 from gxsim.simulation.dependencies.graph import DNS, Dependency
 from gxsim.simulation.dependencies.health import Health

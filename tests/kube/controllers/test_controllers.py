@@ -9,7 +9,7 @@ import pytest
 from gxsim.kube.controllers.admission.admission import Admission, AdmissionError
 from gxsim.kube.controllers.common.deletion import delete_pod
 from gxsim.kube.controllers.common.informer import WorkQueue
-from gxsim.kube.controllers.common.names import HASH_LABEL, template_hash
+from gxsim.kube.controllers.common.names import template_hash
 from gxsim.kube.controllers.node.taint_eviction import toleration_s
 from gxsim.kube.controllers.workloads.deployment import resolve_fenceposts
 from gxsim.kube.decode.pods import decode_pod_template
@@ -27,7 +27,7 @@ from gxsim.loader.objects.objects import assemble_cluster
 from gxsim.model.k8s.cluster import Cluster, Workload
 from gxsim.model.k8s.control_plane import ControlPlane
 from gxsim.model.k8s.node import Taint
-from gxsim.model.k8s.pod import PodTemplate, Probe, Toleration
+from gxsim.model.k8s.pod import HASH_LABEL, PodTemplate, Probe, Toleration
 from tests.support import builders
 
 UNREACHABLE = Taint("node.kubernetes.io/unreachable", "", "NoExecute")

@@ -14,7 +14,6 @@ from gxsim.analysis.failures.outage.standard_failures import standard_failures
 from gxsim.analysis.inputs.case import resolve_case
 from gxsim.commands.failures.survive.measures import measure_failure
 from gxsim.kube.controllers.common.informer import Informer
-from gxsim.kube.controllers.common.names import REVISION_LABEL
 from gxsim.kube.controllers.hpa.controller import KnownHPAs
 from gxsim.kube.demand.supply import InitialCpuColumns, build_cpu_model
 from gxsim.kube.state import NO_OWNER
@@ -26,6 +25,7 @@ from gxsim.kube.state.selection import (
     long_running_workloads,
     workloads_without_service,
 )
+from gxsim.model.k8s.pod import REVISION_LABEL
 from gxsim.model.spec.fault import Fault, FaultSelector
 from gxsim.simulation.dependencies.endpoints import InitialSeries
 from gxsim.simulation.dependencies.health import Health

@@ -17,7 +17,7 @@ from gxsim.analysis.failures.after.objects import (
 )
 from gxsim.analysis.fit.outcomes import pending_reason
 from gxsim.analysis.inputs.input_summary import find_rejections
-from gxsim.kube.controllers.common.names import CONTROLLER_LABELS, HASH_LABEL, revision_name
+from gxsim.kube.controllers.common.names import CONTROLLER_LABELS, revision_name
 from gxsim.kube.controllers.volume.attach_detach import AttachedVolumes
 from gxsim.kube.controllers.workloads.job_counts import replaces_only_failed
 from gxsim.kube.controllers.workloads.stateful_set import revision_label
@@ -50,7 +50,7 @@ from gxsim.loader.usage.metrics import is_metrics
 from gxsim.model.k8s.cluster import SCALABLE_KINDS, Claim, CSINode, Volume
 from gxsim.model.k8s.names import split_key
 from gxsim.model.k8s.node import CAPACITY_RESTORED, SAVED_POOL, ZONE_OUTAGE, Taint, zone_of
-from gxsim.model.k8s.pod import BACK_OFF, PodTemplate
+from gxsim.model.k8s.pod import BACK_OFF, HASH_LABEL, PodTemplate
 from gxsim.model.k8s.scheduler_profile import SchedulerProfile
 from gxsim.model.k8s.snapshot_header import SnapshotHeader
 from gxsim.util.nested_fields import field_at, list_at, text_at

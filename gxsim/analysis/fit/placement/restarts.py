@@ -23,7 +23,6 @@ from gxsim.kube.controllers.admission.admission import (
     unavailable_webhook_denial,
 )
 from gxsim.kube.controllers.admission.pod_control import NewPod
-from gxsim.kube.controllers.common.names import REVISION_LABEL
 from gxsim.kube.controllers.workloads.missing_pods import next_pod
 from gxsim.kube.state import NO_OWNER, ORIGIN_PLACEMENT, PHASE_RUNNING, ClusterState, pod_top_owner
 from gxsim.kube.state.ownership import is_bare
@@ -33,7 +32,7 @@ from gxsim.loader.case import Case
 from gxsim.loader.source_locations import ObjectField
 from gxsim.model.k8s.denial import Denial
 from gxsim.model.k8s.fit_error import Constraint, FitError
-from gxsim.model.k8s.pod import Pod, PodTemplate
+from gxsim.model.k8s.pod import REVISION_LABEL, Pod, PodTemplate
 from gxsim.model.k8s.rbac import Key
 from gxsim.simulation.bootstrap.snapshot import has_no_status
 from gxsim.simulation.reasons.pools import refusal_reason

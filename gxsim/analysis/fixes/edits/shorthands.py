@@ -52,7 +52,6 @@ from gxsim.analysis.inputs.edit import WITH_SOURCE, Documents, Edit, apply_in_tu
 from gxsim.analysis.inputs.gaps.assumed_cluster import lacks_nodes, with_nodes_assumed
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.apiserver.admission_context import object_name, object_namespace
-from gxsim.kube.controllers.common.names import HASH_LABEL
 from gxsim.kube.controllers.node.node_lifecycle import UNSCHEDULABLE_KEY
 from gxsim.kube.state.volume_nodes import pinning_volumes
 from gxsim.loader.case import Case
@@ -67,7 +66,7 @@ from gxsim.loader.scenario.targets import ObjectTarget, find_node, find_pods
 from gxsim.model.base.notes import ASSUMED, Note, NoteCode
 from gxsim.model.k8s.cluster import Cluster, Workload
 from gxsim.model.k8s.node import HOSTNAME, Node
-from gxsim.model.k8s.pod import Pod, PodTemplate, Toleration
+from gxsim.model.k8s.pod import HASH_LABEL, Pod, PodTemplate, Toleration
 from gxsim.model.spec.model import DeclaredPool, Model
 from gxsim.model.spec.storage import STANDBY_LABEL, find_deployed_store
 from gxsim.simulation.dependencies.build import get_graph

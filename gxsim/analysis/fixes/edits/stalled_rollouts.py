@@ -6,12 +6,12 @@ import numpy as np
 
 from gxsim.analysis.fit.placement.place import place_case
 from gxsim.analysis.inputs.rollout_notes import STALLED
-from gxsim.kube.controllers.common.names import REVISION_LABEL
 from gxsim.kube.controllers.workloads.deployment import find_new_replica_set, resolve_fenceposts
 from gxsim.kube.state import NO_OWNER, PENDING, ClusterState, pod_top_owners
 from gxsim.loader.case import Case
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.cluster import Workload
+from gxsim.model.k8s.pod import REVISION_LABEL
 
 
 def finish_stalled_rollouts(case: Case, *, keeps_surge: bool) -> Case:

@@ -12,13 +12,12 @@ from gxsim.analysis.fixes.remediation.remedy import Remedy
 from gxsim.analysis.fixes.remediation.safety import shared_volumes
 from gxsim.analysis.fixes.remediation.usable_nodes import choose_spread_form, needs_min_domains
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
-from gxsim.kube.controllers.common.names import HASH_LABEL
 from gxsim.kube.controllers.node.node_lifecycle import NOT_READY_KEY, UNREACHABLE_KEY
 from gxsim.loader.write_back.changes import FieldChange, apply_changes
 from gxsim.model.k8s.cluster import Cluster, Workload
 from gxsim.model.k8s.hpa import KEDA_BOUNDS
 from gxsim.model.k8s.node import PLATFORM_LABELS, Node
-from gxsim.model.k8s.pod import PodTemplate
+from gxsim.model.k8s.pod import HASH_LABEL, PodTemplate
 
 Object = dict[str, Any]
 EVICTION_TAINTS = (NOT_READY_KEY, UNREACHABLE_KEY)

@@ -18,14 +18,13 @@ from gxsim.analysis.fixes.remediation.fixes import TOPOLOGY_KEYS
 from gxsim.analysis.fixes.remediation.proposal import Proposal
 from gxsim.kube.controllers.admission.admission import Admission
 from gxsim.kube.controllers.admission.pod_control import NewPod
-from gxsim.kube.controllers.common.names import HASH_LABEL, REVISION_LABEL
 from gxsim.kube.controllers.workloads.missing_pods import missing_pods, next_pod
 from gxsim.kube.scheduler import Framework, SchedulerProfile, trial_state
 from gxsim.kube.state import NO_OWNER, PENDING, ClusterState
 from gxsim.kube.state.ownership import owners_with_key, pods_by_top_owner
 from gxsim.model.k8s.cluster import Workload
 from gxsim.model.k8s.names import namespace_in
-from gxsim.model.k8s.pod import PodTemplate, Toleration, TopologySpreadConstraint
+from gxsim.model.k8s.pod import HASH_LABEL, REVISION_LABEL, PodTemplate, Toleration, TopologySpreadConstraint
 from gxsim.model.k8s.selectors import LabelSelector
 from gxsim.model.spec.model import Model
 

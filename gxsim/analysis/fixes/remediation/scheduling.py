@@ -57,7 +57,6 @@ from gxsim.kube.state.volume_nodes import (
 from gxsim.loader.apply.storage_classes import assigns_default_later
 from gxsim.loader.node_pools.membership import is_tainted_control_plane
 from gxsim.loader.nodes.cloned_nodes import new_node_like
-from gxsim.loader.objects.pod_owners import REVISION_LABEL
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.catalogue.startup_taints import STARTUP_TAINTS
 from gxsim.model.k8s.cluster import Claim, Cluster, Volume
@@ -65,7 +64,7 @@ from gxsim.model.k8s.fit_error import INTER_POD_CONSTRAINTS, Constraint, FitErro
 from gxsim.model.k8s.names import split_key
 from gxsim.model.k8s.node import Node, is_per_node_label
 from gxsim.model.k8s.node_pool import PoolRefusal
-from gxsim.model.k8s.pod import PodTemplate
+from gxsim.model.k8s.pod import REVISION_LABEL, PodTemplate
 from gxsim.model.spec.model import Model
 from gxsim.simulation.raft.control_plane_roles import control_plane_roles
 from gxsim.util.sentences import NamedNode, Sentence, kubectl_command

@@ -20,11 +20,10 @@ from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owners
 from gxsim.kube.state.columns import ORIGIN_SNAPSHOT
 from gxsim.kube.state.storage import Storage
 from gxsim.loader.apply.pod_security import template_path
-from gxsim.loader.objects.pod_owners import HASH_LABEL, REVISION_LABEL
 from gxsim.loader.source_locations import ObjectField
 from gxsim.model.catalogue.openshift import is_openshift_component
 from gxsim.model.k8s.cluster import Claim, Volume, Workload
-from gxsim.model.k8s.pod import PodTemplate
+from gxsim.model.k8s.pod import HASH_LABEL, REVISION_LABEL, PodTemplate
 from gxsim.model.k8s.rbac import ACCOUNT, Key, RbacSubject
 from gxsim.util.grouping import group_by
 

@@ -36,7 +36,6 @@ from gxsim.kube.controllers.admission.observed_admission import (
 )
 from gxsim.kube.controllers.common.bad_revisions import inherit_failures
 from gxsim.kube.controllers.common.informer import TOLERANCE_S, LogCursor
-from gxsim.kube.controllers.common.names import REVISION_LABEL
 from gxsim.kube.controllers.volume.ephemeral_claims import AwaitedClaims, missing_ephemeral_claims
 from gxsim.kube.state import ENDPOINT_READY, NO_OWNER, PENDING, PHASE_RUNNING, ClusterState, Event, top_owner
 from gxsim.kube.state.applied_objects import AppliedObjects
@@ -56,7 +55,7 @@ from gxsim.model.k8s.denial import (
     Denial,
 )
 from gxsim.model.k8s.names import name_in
-from gxsim.model.k8s.pod import PodTemplate
+from gxsim.model.k8s.pod import REVISION_LABEL, PodTemplate
 from gxsim.model.k8s.webhook import Webhook, WebhookBackend, WebhookCall
 
 

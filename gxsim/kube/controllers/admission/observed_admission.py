@@ -17,11 +17,10 @@ from typing import Any
 from msgspec import Struct
 
 from gxsim.kube.controllers.admission.sidecar_injection import inject_sidecars
-from gxsim.kube.controllers.common.names import HASH_LABEL, REVISION_LABEL
 from gxsim.kube.decode.pods import with_containers
 from gxsim.kube.state import NO_OWNER, ClusterState, top_owner
 from gxsim.model.k8s.denial import Denial
-from gxsim.model.k8s.pod import Container, PodTemplate
+from gxsim.model.k8s.pod import HASH_LABEL, REVISION_LABEL, Container, PodTemplate
 
 
 class ObservedDenial(Struct, frozen=True, kw_only=True):

@@ -10,9 +10,9 @@ from functools import lru_cache
 from msgspec import Struct
 
 from gxsim.kube.apiserver.pod_references import missing_configuration
-from gxsim.kube.controllers.common.names import REVISION_LABEL, revision_name, template_hash
+from gxsim.kube.controllers.common.names import revision_name, template_hash
 from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owner
-from gxsim.model.k8s.pod import PodTemplate
+from gxsim.model.k8s.pod import REVISION_LABEL, PodTemplate
 
 WORK, CRASH, NEVER_READY = "work", "crash", "never-ready"  # How the pods of a release behave.
 CRASHES_AFTER_S = 1.0  # How long a crash-looping container runs.

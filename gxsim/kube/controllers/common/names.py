@@ -8,10 +8,8 @@ from functools import lru_cache
 from typing import Any
 
 from gxsim.kube.state import Owner
-from gxsim.model.k8s.pod import PodTemplate
+from gxsim.model.k8s.pod import HASH_LABEL, REVISION_LABEL, PodTemplate
 
-HASH_LABEL = "pod-template-hash"  # On ReplicaSets and their pods.
-REVISION_LABEL = "controller-revision-hash"  # On StatefulSet and DaemonSet pods.
 CONTROLLER_LABELS = (  # Labels that controllers add to those of the template.
     HASH_LABEL,
     REVISION_LABEL,

@@ -17,7 +17,7 @@ from gxsim.kube.controllers.admission.node_name import selects_node
 from gxsim.kube.controllers.admission.pod_control import NewPod, try_create_pod
 from gxsim.kube.controllers.common.deletion import delete_pod
 from gxsim.kube.controllers.common.informer import TOLERANCE_S, Informer, WorkQueue
-from gxsim.kube.controllers.common.names import REVISION_LABEL, revision_name
+from gxsim.kube.controllers.common.names import revision_name
 from gxsim.kube.controllers.node.taint_eviction import toleration_s
 from gxsim.kube.controllers.workloads.deployment import resolve_int_or_percent
 from gxsim.kube.controllers.workloads.replica_set import is_active, is_available, next_pod_name
@@ -25,7 +25,7 @@ from gxsim.kube.state import PENDING, PHASE_FAILED, PHASE_RUNNING, ClusterState
 from gxsim.kube.state.workloads import DaemonNodes
 from gxsim.model.k8s.control_plane import ControlPlane
 from gxsim.model.k8s.node import Taint
-from gxsim.model.k8s.pod import PodTemplate, Toleration, is_tolerated
+from gxsim.model.k8s.pod import REVISION_LABEL, PodTemplate, Toleration, is_tolerated
 from gxsim.model.k8s.selectors import NodeSelector, NodeSelectorTerm, Requirement
 from gxsim.util.grouping import group_by
 

@@ -9,12 +9,12 @@ from gxsim.kube.controllers.admission.admission import Admission
 from gxsim.kube.controllers.admission.pod_control import NewPod, try_create_pod
 from gxsim.kube.controllers.common.deletion import delete_pod, sort_for_deletion, to_api_time_s
 from gxsim.kube.controllers.common.informer import TOLERANCE_S, Informer, WorkQueue
-from gxsim.kube.controllers.common.names import HASH_LABEL, pod_name_suffix, revision_name, template_hash
+from gxsim.kube.controllers.common.names import pod_name_suffix, revision_name, template_hash
 from gxsim.kube.state import NO_OWNER, PHASE_RUNNING, ClusterState, Owner
 from gxsim.kube.state.ownership import children_of
 from gxsim.kube.state.workloads import ReplicaSetStatuses
 from gxsim.model.k8s.control_plane import ControlPlane
-from gxsim.model.k8s.pod import PodTemplate
+from gxsim.model.k8s.pod import HASH_LABEL, PodTemplate
 
 
 class ReplicaSet:

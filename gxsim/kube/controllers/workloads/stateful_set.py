@@ -9,7 +9,7 @@ from gxsim.kube.controllers.admission.admission import Admission
 from gxsim.kube.controllers.admission.pod_control import NewPod, try_create_pod
 from gxsim.kube.controllers.common.deletion import delete_pod
 from gxsim.kube.controllers.common.informer import Informer, WorkQueue
-from gxsim.kube.controllers.common.names import REVISION_LABEL, template_hash
+from gxsim.kube.controllers.common.names import template_hash
 from gxsim.kube.controllers.volume.ephemeral_claims import claim_from_template
 from gxsim.kube.controllers.workloads.deployment import resolve_int_or_percent
 from gxsim.kube.controllers.workloads.replica_set import available_s, is_available
@@ -17,7 +17,7 @@ from gxsim.kube.state import PHASE_RUNNING, ClusterState, Owner
 from gxsim.kube.state.workloads import ScaledDown
 from gxsim.model.k8s.cluster import Claim
 from gxsim.model.k8s.control_plane import ControlPlane
-from gxsim.model.k8s.pod import PodTemplate
+from gxsim.model.k8s.pod import REVISION_LABEL, PodTemplate
 
 ORDINAL_LABELS = POD_NAME_LABEL, POD_INDEX_LABEL = "statefulset.kubernetes.io/pod-name", "apps.kubernetes.io/pod-index"
 

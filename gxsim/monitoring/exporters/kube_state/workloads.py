@@ -9,12 +9,12 @@ from operator import attrgetter
 import numpy as np
 
 from gxsim.kube.controllers.admission.node_name import selects_node
-from gxsim.kube.controllers.common.names import REVISION_LABEL, revision_name
+from gxsim.kube.controllers.common.names import revision_name
 from gxsim.kube.controllers.workloads.daemon_set import daemon_tolerations, pod_revision_hash
 from gxsim.kube.controllers.workloads.deployment import find_new_replica_set, resolve_fenceposts
 from gxsim.kube.controllers.workloads.stateful_set import revision_label
 from gxsim.kube.state import Owner
-from gxsim.model.k8s.pod import PodTemplate, is_tolerated
+from gxsim.model.k8s.pod import REVISION_LABEL, PodTemplate, is_tolerated
 from gxsim.monitoring.base.exporter import ExposedSeries
 from gxsim.monitoring.base.run import MonitoredRun
 from gxsim.monitoring.base.signals import NEVER, Signal, all_of, combine, constant, step_signal

@@ -18,7 +18,6 @@ from gxsim.commands.changes.review.base.change import ClusterView
 from gxsim.commands.changes.review.findings import Key
 from gxsim.kube.controllers.admission.admission import Admission, AdmissionError
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
-from gxsim.kube.controllers.common.names import HASH_LABEL
 from gxsim.kube.controllers.volume.attach_detach import AttachedVolumes
 from gxsim.kube.node_pools.scale_up import can_get_new_node
 from gxsim.kube.scheduler import Framework, SchedulerProfile, trial_state
@@ -31,7 +30,7 @@ from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.denial import POD_SECURITY, Denial
 from gxsim.model.k8s.fit_error import FitError
 from gxsim.model.k8s.node import Taint
-from gxsim.model.k8s.pod import NODE_CONDITIONS, PodTemplate, Toleration
+from gxsim.model.k8s.pod import HASH_LABEL, NODE_CONDITIONS, PodTemplate, Toleration
 from gxsim.model.k8s.volume_drivers import UNKNOWN_DISKS, is_exclusive, known_driver
 from gxsim.simulation.dependencies.build import node_zone
 

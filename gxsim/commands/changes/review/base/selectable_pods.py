@@ -7,7 +7,7 @@ from gxsim.analysis.base.state.selector_index import LabelledObject, Namespaces,
 from gxsim.analysis.inputs.rbac.pod_groups import active_pods
 from gxsim.commands.changes.review.findings import Key
 from gxsim.kube.state import ClusterState
-from gxsim.loader.objects.pod_owners import HASH_LABEL, REVISION_LABEL
+from gxsim.model.k8s.pod import HASH_LABEL, REVISION_LABEL
 from gxsim.model.k8s.selectors import LabelSelector
 
 # Labels that controllers add to pods. Source: kubernetes.io/docs/reference/labels-annotations-taints

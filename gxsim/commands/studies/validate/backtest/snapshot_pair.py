@@ -10,7 +10,6 @@ from typing import NamedTuple
 from msgspec import Struct
 
 from gxsim.errors import ScenarioError
-from gxsim.kube.controllers.common.names import HASH_LABEL, REVISION_LABEL
 from gxsim.kube.decode.pods import epoch_s
 from gxsim.kube.state import NO_OWNER, ClusterState, Owner, top_owner
 from gxsim.loader.apply.settling import unsettle
@@ -20,7 +19,7 @@ from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.export_command import SNAPSHOT
 from gxsim.model.k8s.names import name_in
 from gxsim.model.k8s.node import Node
-from gxsim.model.k8s.pod import Pod
+from gxsim.model.k8s.pod import HASH_LABEL, REVISION_LABEL, Pod
 from gxsim.model.k8s.snapshot_header import SnapshotHeader
 from gxsim.simulation.bootstrap.owners import OwnerResolver
 from gxsim.util.units import listed
