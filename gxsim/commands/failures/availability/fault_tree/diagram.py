@@ -22,7 +22,7 @@ from gxsim.util.progress import SIMULATE, step
 
 _START = -1
 NODE_CAPACITY = 1 << 23  # of a manager, which cannot grow; memory is taken only as it fills
-# Entries of the operation cache for each node of the limit. With too few, an operation that takes seconds takes hours.
+# Entries of the operation cache for each node of the limit. With too few, an operation of seconds takes many minutes.
 CACHE_ENTRIES_PER_NODE = 10
 MAX_BITS = 1 << 14  # OxiDD recurses once per bit, with about 130 bytes of the native stack, whose overflow is a crash
 _PAIRS_PER_NODE = 5_000  # a BDD operation can cost the product of two sizes and cannot be interrupted
