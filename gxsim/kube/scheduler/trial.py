@@ -2,7 +2,7 @@
 
 from collections.abc import Container, Mapping, Sequence
 from functools import cached_property
-from itertools import groupby
+from itertools import chain, groupby
 
 import numpy as np
 from numpy.typing import NDArray
@@ -90,10 +90,7 @@ class FitTrial:
 
     @cached_property
     def _passing(self) -> NDArray[np.bool_]:
-        """The mask of nodes that pass every filter except resources.
-
-        It is valid only if no pod affects those filters.
-        """
+        """The mask of nodes that pass every filter except resources, while no pod that these count has changed."""
         passing = self.demand.mask
         for plugin in self.demand.filters:
             if (verdict := plugin.filter(self.demand, ALL, FilterContext(self._requested))) is not None:
@@ -108,20 +105,37 @@ class FitTrial:
 
     def rejections_with_reserved(self, nodes: Sequence[int]) -> dict[int, Rejection]:
         """Return the rejection of each of *nodes* on which the demand does not fit beside the reserved pods."""
-        get_rejection = self.rejection_for
-        if self._resources_only and len(nodes) > _FEW_NODES:
-            get_rejection = self._plugins.diagnose(
-                self.demand, FilterContext(self._requested_with_reserved)
-            ).rejection_for
-        return {node: rejection for node in nodes if (rejection := get_rejection(node)) is not None}
+        if len(nodes) <= _FEW_NODES:
+            found = {node: self.rejection_for(node) for node in nodes}
+        else:
+            by_requests = self._plugins.diagnose(self.demand, FilterContext(self._requested_with_reserved))
+            needs_filters = self._find_nodes_for_filters(np.zeros(0, np.intp))
+            found = {node: (self if needs_filters[node] else by_requests).rejection_for(node) for node in nodes}
+        return {node: rejection for node, rejection in found.items() if rejection is not None}
+
+    def _find_nodes_for_filters(self, pods: NDArray[np.intp]) -> NDArray[np.bool_]:
+        """Return a mask of the nodes where a filter other than resources may count a reserved pod or one of *pods*."""
+        state = self._state
+        mask = np.full(len(state.nodes), self._needs_full_check)
+        if self._counts:
+            reserved, hosts = self._reservations
+            signatures = self._bindings.signatures_of(state.pod_template[np.append(pods, reserved)])
+            counted = [signature for counts in self._counts for signature in counts.counted_signatures()]
+            mask[np.append(state.pod_node[pods], hosts)[np.isin(signatures, counted)]] = True
+        return mask
+
+    @cached_property
+    def _reservations(self) -> tuple[NDArray[np.intp], NDArray[np.intp]]:
+        """The reserved pods, and the node of each."""
+        nodes = [node for node, pods in self._reserved.items() for _ in pods]
+        return np.fromiter(chain.from_iterable(self._reserved.values()), np.intp), np.array(nodes, np.intp)
 
     @cached_property
     def _requested_with_reserved(self) -> NDArray[np.int64]:
         """The requested resources of every node including its reserved pods, with shape (nodes, resources)."""
         state, requested = self._state, self._state.requested.copy()
-        nodes = [node for node, pods in self._reserved.items() for _ in pods]
-        templates = state.pod_template[[pod for pods in self._reserved.values() for pod in pods]]
-        np.add.at(requested, nodes, state.template_requests[templates])
+        pods, nodes = self._reservations
+        np.add.at(requested, nodes, state.template_requests[state.pod_template[pods]])
         return requested
 
     def find_victims(self, pods: NDArray[np.intp]) -> tuple[NDArray[np.bool_], list[Rejection]]:
@@ -163,7 +177,7 @@ class FitTrial:
         others, for example because removing all pods of their node is not enough.
         """
         state, fit = self._state, self._plugins.fit
-        spare = fit.spare(self.demand, self._requested_with_reserved) if self._resources_only else None
+        spare = None if self._needs_full_check else fit.spare(self.demand, self._requested_with_reserved)
         if spare is None:
             return np.zeros(len(pods), bool), np.zeros(len(pods), bool)
         ranks = rank_in_runs(nodes)
@@ -173,6 +187,7 @@ class FitTrial:
         amounts[ranks, :, columns] = requests.take(self.demand.requested, axis=1)
         spare = spare[hosts].T + amounts.sum(axis=0)
         can_fit, is_reprieved = (spare >= 0).all(axis=0) & self._passing[hosts], []
+        can_fit &= ~self._find_nodes_for_filters(pods)[hosts]
         for of_rank in amounts:
             is_reprieved.append(np.logical_and.reduce(of_rank <= spare))
             spare -= of_rank * is_reprieved[-1]
@@ -187,19 +202,12 @@ class FitTrial:
         state = self._state
         if self._needs_full_check:
             return Diagnosis(np.zeros(len(state.nodes), np.int64), ())
-        nodes, templates = state.pod_node[pods].astype(np.intp), state.pod_template[pods]
-        requests = state.template_requests.take(templates, axis=0)
-        requested = (
-            self._requested_with_reserved if self._resources_only and self._reserved else self._requested
-        ).copy()
+        nodes, requested = state.pod_node[pods].astype(np.intp), self._requested_with_reserved.copy()
+        requests = state.template_requests.take(state.pod_template[pods], axis=0)
         for resource in self.demand.requested:
             np.subtract.at(requested[:, resource], nodes, requests[:, resource])
         diagnosis = self._plugins.diagnose(self.demand, FilterContext(requested))
-        counted = [signature for counts in self._counts for signature in counts.counted_signatures()]
-        if counted:
-            diagnosis.codes[nodes[np.isin(self._bindings.signatures_of(templates), counted)]] = 0
-        if not self._resources_only:
-            diagnosis.codes[list(self._reserved)] = 0
+        diagnosis.codes[self._find_nodes_for_filters(pods)] = 0
         return diagnosis
 
     def undo(self) -> None:

@@ -168,6 +168,9 @@ def preemptions(seed: int) -> list[tuple]:
     for number in range(40):
         requests = {name: random.choice([0, 200, 300, 700]) for name in ("cpu", "memory")}
         shape = PodTemplate(namespace="a", requests=requests, priority=random.randint(0, number // 15))
+        name = random.choice("uvwx")
+        rule = TopologySpreadConstraint(HOSTNAME, 1, "DoNotSchedule", app(name))
+        shape = replace(shape, labels={"app": name}, topology_spread_constraints=(rule,) if name in "uv" else ())
         decision = framework.decide(pod := state.create(f"pod-{number}", shape))
         decided.append((decision.node, decision.message(), decision.nomination))
         if decision.scheduled:
@@ -177,11 +180,11 @@ def preemptions(seed: int) -> list[tuple]:
     return decided
 
 
-@pytest.mark.slow
 def test_victims_and_promised_room_by_requests_alone_are_those_by_all_filters(monkeypatch: pytest.MonkeyPatch) -> None:
     quick = [preemptions(seed) for seed in range(6)]
     assert sum(bool(nomination and nomination.victims) for run in quick for *_, nomination in run) > 20
     monkeypatch.setattr(FitTrial, "_resources_only", property(lambda _: False, lambda *_: None), raising=False)
+    monkeypatch.setattr(FitTrial, "_needs_full_check", property(lambda _: True, lambda *_: None), raising=False)
     assert quick == [preemptions(seed) for seed in range(6)]
 
 
