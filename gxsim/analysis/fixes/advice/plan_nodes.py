@@ -128,26 +128,30 @@ class MissingCapacity(NamedTuple):
     quotas: RequiredQuotas = frozendict()
 
 
-def count_missing_capacity(start: SimulationStart, changes: Sequence[Change]) -> MissingCapacity:
+def count_missing_capacity(
+    start: SimulationStart, changes: Sequence[Change], *, with_surge: bool = False
+) -> MissingCapacity:
     """Return what the cluster at *start* lacks for the replicas that *changes* add, beyond the nodes that they add.
 
     A rollout into a full cluster is the most expensive run there is, and it only shows that nodes are missing.
-    This is a lower bound. Only the rollout shows what its surge pods and the next failure need.
+    This is a lower bound, since surge pods can wait for each other. *with_surge*, they all get a node at once.
     """
     state, case = start.state, start.case
     shorthands = parse_fixes([change.value for change in changes if change.option == WITH], case.cluster)
     wanted = []
     for target, fixes in group_by_workload(shorthands).items():
         row = find_scaled_owner(state, target.key)
-        if row is not None and any(fix.kind is Remedy.REPLICA for fix in fixes):
-            spread_key = next((TOPOLOGY_KEYS[fix.kind] for fix in fixes if fix.kind in TOPOLOGY_KEYS), "")
-            wanted.append(WantedReplicas(row, 2, spread_key))
+        replicas = 2 if any(fix.kind is Remedy.REPLICA for fix in fixes) else 0
+        spread_key = next((TOPOLOGY_KEYS[fix.kind] for fix in fixes if fix.kind in TOPOLOGY_KEYS), "")
+        if row is not None and (replicas or (spread_key and with_surge)):
+            wanted.append(WantedReplicas(row, replicas, spread_key))
     if not wanted:
         return MissingCapacity()
     trial = ReplicaTrial(state, case.model, wanted)
     quotas = find_quota_limits((trial.state, item.owner, 0) for item in wanted) if case.cluster.quotas else {}
-    if has_assumed_nodes(case.cluster) or not trial.pending:
+    pending = (*trial.pending, *(trial.surge_pods.values() if with_surge else ()))
+    if has_assumed_nodes(case.cluster) or not pending:
         return MissingCapacity(quotas=quotas)
     unblocker = Unblocker(trial.state, case.model, case.profile).without_preemption()
-    proposal = unblocker.propose([Unavailability(pending=tuple(trial.pending))], list_copied_nodes(changes))
+    proposal = unblocker.propose([Unavailability(pending=pending)], list_copied_nodes(changes))
     return MissingCapacity(proposal.new_nodes if proposal else (), quotas)

@@ -172,14 +172,18 @@ class PlanChecker:
             if is_incurable or repairs == MAX_REPAIRS:
                 return result
             repairs, earlier_harm = repairs + 1, result.harm
-            supplied, setback = supplies.changes, result.setback
+            supplied, setback, reason = supplies.changes, result.setback, str(result.setback.objection)
             if setback.quotas and raises_quotas:
                 supplies.raise_quotas(setback.quotas)
+            elif adds_nodes and setback.objection.code is ObjectionCode.PREEMPTS:
+                missing = count_missing_capacity(self.before.start, plan.changes, with_surge=True)
+                _add_nodes(supplies, plan.changes, missing.nodes)
+                reason += " if all steps are applied at once"
             elif adds_nodes:
                 _add_nodes(supplies, plan.changes, setback.find_nodes())
             if supplies.changes == supplied:
                 return result
-            reasons = dict.fromkeys(supplies.changes, str(setback.objection)) | reasons
+            reasons = dict.fromkeys(supplies.changes, reason) | reasons
 
     def _avoid_trade_offs(
         self, steps: Sequence[Fix], supplies: Attempt, traded: WholePlan, comparison: PlanComparison

@@ -251,3 +251,19 @@ def test_a_drain_does_harm_only_to_what_no_drain_stranded_before(monkeypatch, st
     baseline = compare(app("web", "ab"), app("web", "ab"))._baseline
     baseline.outcomes = SimpleNamespace(simulated_nodes=["a", "b"], sweep=None)
     assert baseline.select_newly_stranded({"web", "db"}, "a") == new
+
+
+@pytest.mark.parametrize(("priority", "nodes"), [(100, 1), (0, 0)])
+def test_rollouts_that_preempt_only_together_get_nodes_for_their_surge_pods(priority, nodes):
+    """Both second replicas fit, and then one surge pod. The other waits for it, unless it may preempt."""
+    pod_spec = {"priority": priority, "priorityClassName": "online"}
+    objects = [k8s.resource("PriorityClass", "online", value=priority), *app("batch", "b")]
+    objects += (obj for name in ("web", "cart") for obj in app(name, "a", pod_spec=pod_spec))
+    checker = prepare_checker(gxsim.load(cluster(*objects, a="2", b="2", c="2500m")))
+    checker._check = lambda plan, supplies: (
+        _Failed(trial, None, supplies) if isinstance(trial := checker._roll_out(plan), Setback) else Passed()
+    )
+    steps = [candidate(f"replica=shop/{name}", f"spread=shop/{name}") for name in ("web", "cart")]
+    plan = checker.build(steps)
+    assert (plan.fixes, len(list_copied_nodes(plan.changes))) == (steps, nodes)
+    assert ("preempts shop/batch if all steps are applied at once" in plan.steps[0].text) == bool(nodes)
