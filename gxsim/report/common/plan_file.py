@@ -100,20 +100,20 @@ def describe_check(plan: WholePlan) -> str:
 def describe_trade_offs(plan: WholePlan, *, in_full: bool = False) -> Iterator[str]:
     """Yield a sentence on the outages that *plan* prolongs, if there are any. A file names them *in_full*."""
     if plan.trade_offs:
-        changes = _list_trade_offs(plan.trade_offs, in_full=in_full)
+        changes = _list_trade_offs(plan.trade_offs, len(plan.trade_offs) if in_full else 2)
         yield f"No capacity is kept for a whole zone, so the plan makes its failure worse for {changes}."
 
 
-def describe_patch_trade_offs(plan: WholePlan, *, in_full: bool = False) -> Iterator[str]:
-    """Yield a sentence on the outages that the patches prolong without the rest of *plan*, if there are any."""
+def describe_patch_trade_offs(plan: WholePlan, *, most: int = 2) -> Iterator[str]:
+    """Yield a sentence on the outages that the patches alone prolong, if any. It names the longest, up to *most*."""
     if plan.patch_trade_offs:
-        changes = _list_trade_offs(plan.patch_trade_offs, in_full=in_full)
+        changes = _list_trade_offs(plan.patch_trade_offs, most)
         yield f"The patches alone make the failure of a zone worse for {changes}."
 
 
-def _list_trade_offs(trade_offs: Sequence[TradeOff], *, in_full: bool) -> str:
+def _list_trade_offs(trade_offs: Sequence[TradeOff], most: int) -> str:
     changes = [f"{change.after.name} (zone {zone}, {describe_change(change)})" for zone, change in trade_offs]
-    return listed(changes, len(changes) if in_full else 2)
+    return listed(changes, most)
 
 
 def describe_left_out(plan: WholePlan) -> Iterator[str]:

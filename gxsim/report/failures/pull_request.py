@@ -42,6 +42,7 @@ from gxsim.util.output_record import PATCHES, SUMMARY
 from gxsim.util.units import counted
 
 PREVIEW = "Make each change that is marked as a preview at its source: an upgrade or sync would undo a kubectl patch."
+MAX_TRADE_OFFS = 10  # a large cluster has hundreds, which would hide the other checks before merging
 
 
 def fix_files(
@@ -88,7 +89,7 @@ def _write_summary(written: WrittenFixes, risks: Sequence[Risk], previews: Seque
     blocks += map(escape_markdown, _introduce(change, plan, whole))
     if whole_plan.standings:
         blocks.append(table_markdown(tabulate_standings(whole_plan.standings)))
-    checks = [*describe_patch_trade_offs(whole_plan, in_full=True), *source_caveats(change)]
+    checks = [*describe_patch_trade_offs(whole_plan, most=MAX_TRADE_OFFS), *source_caveats(change)]
     if plan.new_nodes:
         checks.insert(0, f"Add {list_new_nodes(plan)} first. {describe_nodes(plan)}")
     if checks:

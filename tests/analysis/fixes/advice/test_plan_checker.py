@@ -17,12 +17,13 @@ from gxsim.analysis.fixes.advice.patch_plan import _list_decisions, _PatchWriter
 from gxsim.analysis.fixes.advice.plan_harm import PlanComparison, PlanHarm, TradeOff, describe_change
 from gxsim.analysis.fixes.advice.standing import _is_permanent_outage, needs_fix
 from gxsim.analysis.fixes.advice.trial_checks import Setback
-from gxsim.analysis.fixes.advice.whole_plan import PlanChecker, _Failed, join_steps, prepare_checker
+from gxsim.analysis.fixes.advice.whole_plan import PlanChecker, WholePlan, _Failed, join_steps, prepare_checker
 from gxsim.analysis.fixes.remediation.fixes import Objection, ObjectionCode, list_copied_nodes
 from gxsim.analysis.fixes.remediation.outcomes import Outcomes
 from gxsim.analysis.fixes.remediation.plan import TOLERATION_CAVEAT
 from gxsim.analysis.fixes.remediation.second_replica import STATELESS_CONDITION
 from gxsim.model.spec.suite import Disruption
+from gxsim.report.common.plan_file import describe_patch_trade_offs
 from tests.support import builders as k8s
 from tests.support.cases.remediation import compare_outcomes
 from tests.support.cases.trials import app, candidate, change, cluster, downtime_of, impact, judgement, ref
@@ -267,3 +268,9 @@ def test_rollouts_that_preempt_only_together_get_nodes_for_their_surge_pods(prio
     plan = checker.build(steps)
     assert (plan.fixes, len(list_copied_nodes(plan.changes))) == (steps, nodes)
     assert ("preempts shop/batch if all steps are applied at once" in plan.steps[0].text) == bool(nodes)
+
+
+@pytest.mark.parametrize(("most", "end"), [(3, "and 2 more."), (4, "until repair).")])
+def test_only_so_many_trade_offs_of_the_patches_are_named(most, end):
+    [sentence] = describe_patch_trade_offs(WholePlan(patch_trade_offs=TRADED.trade_offs * 4), most=most)
+    assert sentence.endswith(end)
