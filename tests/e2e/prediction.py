@@ -187,7 +187,7 @@ def _read_whatif(tables):
         if move["new"] == "Pending":
             pending[move["workload"]] += move["pods"]
     outages = [row for row in tables["interrupted_services"] if row["effect"] == "down"]
-    return {row["service"]: row["none_s"] for row in outages}, pending
+    return {row["service"]: None if row["for_good"] else row["none_s"] for row in outages}, pending
 
 
 def _downtime_s(tables):
