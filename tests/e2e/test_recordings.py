@@ -11,7 +11,7 @@ from gxsim.analysis.questions.scenario.replay import replay
 from gxsim.kube.controllers.hpa.steady_state import find_steady_states
 from gxsim.kube.demand.workloads import build_demand
 from tests.e2e.load import REPLICAS, USAGE
-from tests.e2e.prediction import MODEL
+from tests.e2e.prediction import MODEL, READERS
 from tests.e2e.scoring import find_errors
 from tests.e2e.trial import SNAPSHOT, predict_again
 
@@ -60,3 +60,9 @@ def test_recorded_usage_gives_the_demand_and_the_replicas_of_the_real_hpa():
         assert demand.cpu_milli[demand.rows["shop/app-00"]] == pytest.approx(int(row["demand_milli"]), rel=0.01)
         steady = find_steady_states(case.cluster, demand, case.model.control_plane)["shop/app-00"]
         assert steady.replicas == int(row["replicas"])
+
+
+@pytest.mark.parametrize(("none_s", "for_good", "expected"), [(12.0, False, 12.0), ("inf", True, None)])
+def test_a_permanent_outage_of_a_rollout_is_read_as_staying_down(none_s, for_good, expected):
+    row = {"service": "shop/web", "none_s": none_s, "for_good": for_good, "effect": "down"}
+    assert READERS["WhatIfResult"]({"moves": [], "interrupted_services": [row]}) == ({"shop/web": expected}, {})
