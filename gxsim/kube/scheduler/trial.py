@@ -121,7 +121,7 @@ class FitTrial:
             reserved, hosts = self._reservations
             signatures = self._bindings.signatures_of(state.pod_template[np.append(pods, reserved)])
             counted = [signature for counts in self._counts for signature in counts.counted_signatures()]
-            mask[np.append(state.pod_node[pods], hosts)[np.isin(signatures, counted)]] = True
+            mask[np.concat([state.pod_node[pods], hosts])[np.isin(signatures, counted)]] = True
         return mask
 
     @cached_property
