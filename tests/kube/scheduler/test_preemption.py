@@ -204,3 +204,12 @@ def test_no_preemption_frees_a_resource_that_no_node_offers(resource, victims):
     scheduler = SmallScheduler(node("a", 1000))
     scheduler.create(pod(cpu=1000), "a")
     assert scheduler.find_victims(replace(URGENT, requests={"cpu": 500, resource: 500}))[1] == victims
+
+
+@pytest.mark.parametrize(("large", "victims"), [("db", ()), ("batch", (0,))])
+def test_a_pod_does_not_preempt_the_only_pod_that_it_must_run_beside(large, victims):
+    scheduler = SmallScheduler(node("a", 1100, "1"))
+    scheduler.create(pod(large, cpu=1000), "a")
+    if large != "db":
+        scheduler.create(pod("db", cpu=100, priority=100), "a")
+    assert scheduler.find_victims(replace(URGENT, pod_affinity=apart("db", ZONE)))[1] == victims

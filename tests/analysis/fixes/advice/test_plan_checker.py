@@ -15,6 +15,7 @@ from gxsim.analysis.failures.outage.impact import ImpactClass
 from gxsim.analysis.failures.targets.judge import Status
 from gxsim.analysis.fixes.advice.patch_plan import _list_decisions, _PatchWriter, plan_fixes
 from gxsim.analysis.fixes.advice.plan_harm import PlanComparison, PlanHarm, TradeOff, describe_change
+from gxsim.analysis.fixes.advice.plan_nodes import count_missing_capacity
 from gxsim.analysis.fixes.advice.standing import _is_permanent_outage, needs_fix
 from gxsim.analysis.fixes.advice.trial_checks import Setback
 from gxsim.analysis.fixes.advice.whole_plan import PlanChecker, WholePlan, _Failed, join_steps, prepare_checker
@@ -274,3 +275,13 @@ def test_rollouts_that_preempt_only_together_get_nodes_for_their_surge_pods(prio
 def test_only_so_many_trade_offs_of_the_patches_are_named(most, end):
     [sentence] = describe_patch_trade_offs(WholePlan(patch_trade_offs=TRADED.trade_offs * 4), most=most)
     assert sentence.endswith(end)
+
+
+@pytest.mark.parametrize(
+    ("replicas", "remedy", "without_surge", "with_surge"), [(1, "replica", 1, 1), (2, "spread", 0, 1), (2, "budget", 0, 0)]
+)
+def test_only_added_replicas_need_nodes_unless_surge_pods_count(replicas, remedy, without_surge, with_surge):
+    full = [*app("web", "ab"[:replicas]), *app("batch", "ab"[replicas:] + "b")]
+    start, changes = SimulationStart(gxsim.load(cluster(*full, a="1", b="2"))), [change(f"{remedy}=shop/web")]
+    counts = [len(count_missing_capacity(start, changes, with_surge=flag).nodes) for flag in (False, True)]
+    assert counts == [without_surge, with_surge]
