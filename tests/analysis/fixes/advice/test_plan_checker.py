@@ -278,7 +278,8 @@ def test_only_so_many_trade_offs_of_the_patches_are_named(most, end):
 
 
 @pytest.mark.parametrize(
-    ("replicas", "remedy", "without_surge", "with_surge"), [(1, "replica", 1, 1), (2, "spread", 0, 1), (2, "budget", 0, 0)]
+    ("replicas", "remedy", "without_surge", "with_surge"),
+    [(1, "replica", 1, 1), (2, "spread", 0, 1), (2, "budget", 0, 0)],
 )
 def test_only_added_replicas_need_nodes_unless_surge_pods_count(replicas, remedy, without_surge, with_surge):
     full = [*app("web", "ab"[:replicas]), *app("batch", "ab"[replicas:] + "b")]
